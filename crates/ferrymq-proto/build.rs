@@ -21,6 +21,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     ];
     prost_build::Config::new()
         .bytes(packages.map(|it| format!(".ferrymq.{it}")))
+        .btree_map([".ferrymq.member"])
+        .type_attribute(".ferrymq.member.v1.PlanRun", "#[derive(PartialOrd, Ord)]")
+        // The progress file of the startup scripts holds refusals as JSON.
+        .type_attribute(
+            ".ferrymq.member.v1.Refusal",
+            "#[derive(serde::Serialize, serde::Deserialize)]",
+        )
         .service_generator(Box::new(Services))
         .compile_fds(descriptors)?;
     Ok(())

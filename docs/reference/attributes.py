@@ -99,7 +99,7 @@ TABLES = {
     "queues": "queue/*.rs",
     "channels": "channel/*.rs",
     "processes": "process.rs",
-    "redelivery": "redelivery/*.rs",
+    "redelivery": "policy/*.rs",
     "dlqrule": "dead_letter_rule.rs",
     "chlauth": "channel_rule.rs",
 }
@@ -168,8 +168,7 @@ def declared_keywords(pattern: str) -> set[str]:
     sources = (CRATES / "ferrymq-objects/src").glob(pattern)
     text = "".join(path.read_text("utf-8") for path in sources if "tests" not in path.parts)
     rows = re.findall(r"^    ([A-Z]+): .* => ", text, re.MULTILINE)
-    of_records = re.findall(r'(?:\bspec\(\s*|CHECK_CLIENT: &str = )"([A-Z]+)"', text)
-    return {*rows, *of_records} - NOT_ATTRIBUTES
+    return set(rows) - NOT_ATTRIBUTES
 
 
 def allowed_values(keyword: str, error: str) -> str:

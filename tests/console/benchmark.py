@@ -27,7 +27,7 @@ GROUPS = 20
 IDLE_SAMPLING_SECONDS = 10
 LIVE_PAGES = ["", "queues", "dead-letters", "channels", "dead-letters/jobs"]
 TARGET_MS = 200
-ROUTES = Path(__file__).parents[2] / "crates/ferrymq-admin/src/console/mod.rs"
+ROUTES = Path(__file__).parents[2] / "crates/ferrymq-web/src/console/mod.rs"
 # They take as long as their size or their connection requires.
 STREAMS = {"events", "queues/export", "queues/download", "settings/export", "clients/ccdt.json"}
 

@@ -1,4 +1,4 @@
-//! Harness and simulator for the suites in `tests/`.
+//! The harness of the system tests. `simulators.rs` beside this file is the root of another package.
 
 pub mod amqp;
 pub mod cgroup;
@@ -6,10 +6,7 @@ pub mod chaos;
 pub mod cluster;
 pub mod command_line;
 pub mod file_faults;
-mod invariants;
-mod oracle;
 pub mod power;
-pub mod sim;
 pub mod skip;
 pub mod slow_disk;
 pub mod small_disk;

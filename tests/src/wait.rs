@@ -3,10 +3,15 @@
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-use ferrymq_launcher::{PATIENCE, retry};
+use ferrymq_launcher::PATIENCE;
 
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
+
+/// An observation often costs a process or a TLS handshake, so a long wait makes few.
+fn pause(start: Instant) -> Duration {
+    (start.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX)
+}
 
 /// Repeats `observe` until it succeeds. At the time limit, returns its last error.
 pub(crate) async fn poll<T, E>(mut observe: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
@@ -16,8 +21,7 @@ pub(crate) async fn poll<T, E>(mut observe: impl AsyncFnMut() -> Result<T, E>) -
             Err(_) if start.elapsed() < PATIENCE => {}
             result => return result,
         }
-        // An observation often costs a process or a TLS handshake, so a long wait makes few.
-        tokio::time::sleep((start.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        tokio::time::sleep(pause(start)).await;
     }
 }
 
@@ -33,8 +37,14 @@ pub async fn until(wanted: &str, mut condition: impl AsyncFnMut() -> bool) {
 
 /// As [`eventually`], for a test without a runtime.
 #[track_caller]
-pub fn block_until<T>(observe: impl FnMut() -> Result<T, String>) -> T {
-    in_time(retry(PATIENCE, observe))
+pub fn block_until<T>(mut observe: impl FnMut() -> Result<T, String>) -> T {
+    let start = Instant::now();
+    loop {
+        match observe() {
+            Err(_) if start.elapsed() < PATIENCE => std::thread::sleep(pause(start)),
+            result => return in_time(result),
+        }
+    }
 }
 
 /// Turns a condition into the result of an observation.

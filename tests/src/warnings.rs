@@ -48,6 +48,7 @@ macro_rules! with_raft_storage_errors {
             "when Read ",
             "when Write ",
             "IOFlushed error",
+            "the state machine worker stopped",
             // The group is dropped while its core still runs.
             "all rx_install_snapshot senders are dropped",
             "failed to report metrics",

@@ -167,7 +167,7 @@ async fn regression_health_names_a_backlog_that_no_channel_is_sending() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn exhausted_retries_keep_their_error_and_a_running_channel_is_not_held() {
     let mut nodes = Nodes::pair().await;
-    nodes.expect_logged(&["AMQ9534", "AMQ9558W", "AMQ9202W", "FMQ9806E"]);
+    nodes.expect_logged(&["AMQ9558W", "AMQ9202W", "FMQ9806E"]);
     nodes.define(2, "STOP CHANNEL(QM1.TO.QM2)").await;
     nodes.define(1, &format!("{SENDER} SHORTTMR(9999)")).await;
     put(&nodes, "OUT.2", "late").await;

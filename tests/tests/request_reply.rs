@@ -1,10 +1,12 @@
-//! Request and reply: the helper of the client over sessions with real nodes, and the two commands.
+//! Request and reply: the helper of the client with real nodes, and the two commands.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use ferrymq_client::{Client, ReplyQueue, Session, reply_to, wire};
+use ferrymq_client::{
+    Client, Connection, ConnectionOptions, ReplyQueue, Route, Session, reply_to, wire,
+};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
 use ferrymq_tests::traffic::{get_from, get_waiting, message_of, put_to};
@@ -23,6 +25,13 @@ async fn node() -> (Nodes, Client) {
         "DEFINE QMODEL(PERMANENT) DEFTYPE(PERMDYN) DEFSOPT(SHARED) SHARE",
     ])
     .await
+}
+
+async fn connection(nodes: &Nodes) -> Connection {
+    let application = nodes.application(1);
+    let mut options = ConnectionOptions::new(Route::Url(application.server));
+    (options.tls, options.channel) = (application.tls, application.channel);
+    Connection::connect(options).await.expect("connected")
 }
 
 /// A request that says nothing of its persistence.
@@ -64,12 +73,12 @@ fn model(name: &str) -> ReplyQueue {
 async fn a_reply_is_found_by_its_correlation_id_whatever_the_queue_and_the_ids_passed() {
     let (nodes, client) = node().await;
     let (asking, answering) = (
-        client.session().await.expect("a session"),
+        connection(&nodes).await,
         client.session().await.expect("a session"),
     );
     // Others' replies on a queue that many use are not taken.
     asking
-        .put(put_to("REPLIES", "of somebody else".to_owned()), None)
+        .put(put_to("REPLIES", "of somebody else".to_owned()))
         .await
         .expect("put");
     for reply_queue in [
@@ -96,7 +105,7 @@ async fn a_reply_is_found_by_its_correlation_id_whatever_the_queue_and_the_ids_p
                 assert_eq!(descriptor.correlation_id, reply.request.correlation_id);
                 assert!(descriptor.correlation_id.iter().any(|byte| *byte != 0));
             }
-            let name = requester.reply_queue().to_owned();
+            let name = requester.reply_queue();
             requester.close().await.expect("closed");
             let display = format!("DISPLAY QLOCAL({name}) CURDEPTH");
             let left = nodes.attribute(1, &display, "CURDEPTH").await;
@@ -108,9 +117,9 @@ async fn a_reply_is_found_by_its_correlation_id_whatever_the_queue_and_the_ids_p
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_request_and_a_late_reply_expire_when_nobody_waits_for_them_any_more() {
-    let (_nodes, client) = node().await;
+    let (nodes, client) = node().await;
     let (asking, answering) = (
-        client.session().await.expect("a session"),
+        connection(&nodes).await,
         client.session().await.expect("a session"),
     );
     let named = ReplyQueue::Named("REPLIES".to_owned());
@@ -142,9 +151,9 @@ async fn a_request_and_a_late_reply_expire_when_nobody_waits_for_them_any_more()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_persistent_request_gets_a_persistent_reply_which_a_temporary_queue_refuses() {
-    let (_nodes, client) = node().await;
+    let (nodes, client) = node().await;
     let (asking, answering) = (
-        client.session().await.expect("a session"),
+        connection(&nodes).await,
         client.session().await.expect("a session"),
     );
     let persistent = || put_to("SERVICE", "important");
@@ -162,9 +171,7 @@ async fn a_persistent_request_gets_a_persistent_reply_which_a_temporary_queue_re
     assert_eq!(reply.message, None);
     let mut request = wire::MessageDescriptor::default();
     request.set_persistence(wire::Persistence::Persistent);
-    requester
-        .reply_queue()
-        .clone_into(&mut request.reply_to_queue);
+    request.reply_to_queue = requester.reply_queue();
     let put = reply_to(&request, wire::Message::default()).expect("a reply queue");
     let refused = answering.put(put, None).await.expect_err("refused");
     assert_eq!(refused.reason(), ReasonCode::PERSISTENT_NOT_ALLOWED);

@@ -4,9 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use ferrymq_launcher::Result;
+
 use crate::java;
 use crate::python::Python;
-use crate::run::{Outcome, Workspace, on_path};
+use crate::run::{Workspace, emptied, on_path};
 
 const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
@@ -45,7 +47,7 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     for result in [
         library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea,
     ] {
-        if let Err(Outcome::Failed(cause)) = result {
+        if let Err(cause) = result {
             eprintln!("xtask: continuing without an AMQP client: {cause}");
         }
     }
@@ -53,45 +55,41 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
 }
 
 /// PMD on Java, the compiler on the Spring Boot example, ESLint on JavaScript.
-pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
-    let lint = |program: &str, inputs: &[&str], work: &dyn Fn() -> Result<(), Outcome>| {
-        if on_path(program).is_none() && std::env::var_os("CI").is_none() {
-            eprintln!(
-                "xtask: skipped the linter of {}: {program} is missing",
-                inputs.join(" and ")
-            );
-            return Ok(());
-        }
-        workspace.if_changed(
-            &format!("lint-{program}"),
-            &[inputs, &[file!()]].concat(),
-            work,
-        )
-    };
-    lint(
-        "mvn",
-        &[
-            "tests/amqp-clients/jms",
-            "clients/spring-boot",
-            "clients/java",
-        ],
-        &|| {
-            workspace.step(maven(workspace, JMS).args(PMD))?;
-            let output = format!("-Doutput={}", workspace.target.join("java-lint").display());
-            workspace.step(
-                maven(workspace, java::POM)
-                    .args(["-Pall", "compile", &output])
-                    .args(PMD),
-            )?;
-            workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
-        },
-    )?;
-    lint("npm", &["tests/amqp-clients/rhea"], &|| {
+pub(crate) fn lint(workspace: &Workspace) -> Result<()> {
+    let java = [
+        "tests/amqp-clients/jms",
+        "clients/spring-boot",
+        "clients/java",
+    ];
+    lint_with(workspace, "mvn", &java, || {
+        workspace.step(maven(workspace, JMS).args(PMD))?;
+        let output = format!("-Doutput={}", workspace.target.join("java-lint").display());
+        let mut library = maven(workspace, java::POM);
+        workspace.step(library.args(["-Pall", "compile", &output]).args(PMD))?;
+        workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
+    })?;
+    lint_with(workspace, "npm", &["tests/amqp-clients/rhea"], || {
         let modules = install_rhea(workspace)?.join("node_modules");
         let mut eslint = workspace.command(modules.join(".bin/eslint"));
         eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));
         workspace.step(eslint.env("NODE_PATH", modules))
     })
+}
+
+/// Calls `work` if its inputs have changed. Outside CI, it is skipped without `program`.
+fn lint_with(
+    workspace: &Workspace,
+    program: &str,
+    inputs: &[&str],
+    work: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    if on_path(program).is_none() && std::env::var_os("CI").is_none() {
+        let inputs = inputs.join(" and ");
+        eprintln!("xtask: skipped the linter of {inputs}: {program} is missing");
+        return Ok(());
+    }
+    let inputs = [inputs, &[file!()]].concat();
+    workspace.if_changed(&format!("lint-{program}"), &inputs, work)
 }
 
 pub(crate) fn maven(workspace: &Workspace, project: &str) -> Command {
@@ -104,17 +102,17 @@ pub(crate) fn maven(workspace: &Workspace, project: &str) -> Command {
     command
 }
 
-pub(crate) fn install_artemis(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+pub(crate) fn install_artemis(workspace: &Workspace) -> Result<PathBuf> {
     install_jms(workspace, "artemis", &["dependency:unpack@artemis"])
 }
 
 /// Returns the folder that has the build of each module.
-pub(crate) fn install_library(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+pub(crate) fn install_library(workspace: &Workspace) -> Result<PathBuf> {
     let folder = workspace.target.join("amqp-clients/java");
     java::build(workspace, &folder).map(|()| folder)
 }
 
-fn install_jms(workspace: &Workspace, name: &str, arguments: &[&str]) -> Result<PathBuf, Outcome> {
+fn install_jms(workspace: &Workspace, name: &str, arguments: &[&str]) -> Result<PathBuf> {
     install_one(workspace, name, JMS, |folder| {
         let mut maven = maven(workspace, JMS);
         maven.args(arguments);
@@ -123,7 +121,7 @@ fn install_jms(workspace: &Workspace, name: &str, arguments: &[&str]) -> Result<
     })
 }
 
-fn install_rhea(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+fn install_rhea(workspace: &Workspace) -> Result<PathBuf> {
     install_one(workspace, "rhea", RHEA, |folder| {
         let mut npm = workspace.command("npm");
         npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts"]);
@@ -138,19 +136,18 @@ fn install_one(
     name: &str,
     manifest: &str,
     installer: impl FnOnce(&Path) -> Command,
-) -> Result<PathBuf, Outcome> {
+) -> Result<PathBuf> {
     let folder = workspace.target.join("amqp-clients").join(name);
-    let partial = folder.with_extension("partial");
     let failed = |error| format!("install {}: {error}", folder.display());
     let file = manifest.rsplit('/').next().unwrap_or(manifest);
     let wanted = fs::read(workspace.root.join(manifest)).map_err(failed)?;
     if fs::read(folder.join(file)).is_ok_and(|installed| installed == wanted) {
         return Ok(folder);
     }
-    for old in [&folder, &partial].into_iter().filter(|old| old.exists()) {
-        fs::remove_dir_all(old).map_err(failed)?;
+    if folder.exists() {
+        fs::remove_dir_all(&folder).map_err(failed)?;
     }
-    fs::create_dir_all(&partial).map_err(failed)?;
+    let partial = emptied(folder.with_extension("partial"))?;
     fs::write(partial.join(file), wanted).map_err(failed)?;
     workspace.step(&mut installer(&partial))?;
     fs::rename(&partial, &folder).map_err(failed)?;

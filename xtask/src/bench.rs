@@ -11,12 +11,9 @@ mod growth;
 mod java;
 mod journal;
 mod limits;
-mod link;
-mod nodes;
+mod load;
 mod order;
-mod replicas;
 mod replication;
-mod server;
 mod sizing;
 mod slow_disks;
 mod tls;
@@ -25,13 +22,11 @@ mod uniform;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ferrymq_launcher::{Builder, Cluster, Launcher, Layout, Result, median, stdout};
 use serde_json::{Value, json};
 
 use crate::compare;
-use crate::run::{Outcome, Workspace, stdout};
-use Part::{Compared, Example, Own, WithClients};
-use comparison::Comparison;
-use server::{Sample, Server};
+use crate::run::Workspace;
 
 /// Options of the command.
 #[derive(Debug, PartialEq, Eq)]
@@ -50,49 +45,95 @@ pub(crate) struct Plan {
     pub(crate) baseline: Option<PathBuf>,
 }
 
-enum Part {
-    /// Takes the binary and an empty directory, prints its results and returns them.
-    Own(fn(&Path, &Path, &Plan) -> Result<Value, String>),
-    Compared(Comparison),
-    /// The example of this name in `ferrymq-engine`, which prints a table.
-    Example,
-    /// As `Own`, and installs the clients that it needs.
-    WithClients(fn(&Workspace, &Path, &Path, &Plan) -> Result<Value, String>),
+impl Default for Plan {
+    fn default() -> Self {
+        Self {
+            runs: 5,
+            shorter: 1,
+            deep: 1_000_000,
+            failovers: 50,
+            parts: Vec::new(),
+            baseline: None,
+        }
+    }
 }
+
+/// What a part measures, and where.
+struct Bench<'a> {
+    workspace: &'a Workspace,
+    binary: &'a Path,
+    /// It is empty at the start of each part.
+    directory: &'a Path,
+    plan: &'a Plan,
+}
+
+impl Bench<'_> {
+    /// A cluster in a folder of its own.
+    fn cluster(&self, folder: &str, layout: Layout) -> Result<Builder> {
+        let launcher = Launcher::new(self.binary, &self.directory.join(folder))?;
+        Ok(Cluster::builder(&launcher, layout))
+    }
+
+    /// The results of `--runs` rounds.
+    fn repeat<T>(&self, mut round: impl FnMut() -> Result<T>) -> Result<Vec<T>> {
+        (0..self.plan.runs).map(|_| round()).collect()
+    }
+
+    /// The median of each figure of `--runs` rounds.
+    fn medians<const N: usize>(&self, round: impl FnMut() -> Result<[f64; N]>) -> Result<[f64; N]> {
+        Ok(medians(&self.repeat(round)?))
+    }
+
+    /// A number of messages, divided by `--shorter`.
+    fn messages(&self, count: u64) -> u64 {
+        (count / self.plan.shorter).max(10)
+    }
+}
+
+fn medians<const N: usize>(rounds: &[[f64; N]]) -> [f64; N] {
+    std::array::from_fn(|column| median(rounds.iter().map(|round| round[column])))
+}
+
+fn highest(values: &[f64]) -> f64 {
+    values.iter().copied().fold(0.0, f64::max)
+}
+
+/// Prints its results and returns them.
+type Part = fn(&Bench<'_>) -> Result<Value>;
 
 /// The parts of the benchmark, by their names in `--only` and `bench.json`.
 const PARTS: &[(&str, Part)] = &[
-    (
-        "limits",
-        Own(|_, directory, plan| limits::measure(directory, plan.runs)),
-    ),
-    ("workloads", Compared(Comparison::Workloads)),
-    ("deep", Compared(Comparison::Deep)),
-    ("growth", Example),
-    ("growth-nodes", WithClients(growth::measure)),
-    ("order", Own(order::measure)),
-    ("java", WithClients(java::measure)),
-    ("tls", Own(tls::measure)),
-    ("channel", Compared(Comparison::Channel)),
-    ("authority", Own(authority::measure)),
-    ("replicated", Compared(Comparison::Replicated)),
-    ("failover", Own(replication::failover)),
-    ("follower", Own(replication::follower)),
-    ("slow-syncs", Own(conditions::slow_syncs)),
-    ("distance", Own(conditions::distance)),
-    ("slow-rows", Own(conditions::slow_rows)),
-    ("greedy", Own(conditions::greedy)),
-    ("burst", Own(conditions::burst)),
-    ("journal", Own(journal::measure)),
-    ("uniform", Own(uniform::measure)),
-    ("costs", Own(sizing::costs)),
-    ("scale", Own(sizing::scale)),
+    ("limits", limits::measure),
+    ("workloads", comparison::workloads),
+    ("deep", comparison::deep),
+    ("growth", engine_growth),
+    ("growth-nodes", growth::measure),
+    ("order", order::measure),
+    ("java", java::measure),
+    ("tls", tls::measure),
+    ("channel", comparison::channel),
+    ("authority", authority::measure),
+    ("replicated", comparison::replicated),
+    ("failover", replication::failover),
+    ("follower", replication::follower),
+    ("slow-syncs", conditions::slow_syncs),
+    ("distance", conditions::distance),
+    ("slow-rows", conditions::slow_rows),
+    ("greedy", conditions::greedy),
+    ("burst", conditions::burst),
+    ("journal", journal::measure),
+    ("uniform", uniform::measure),
+    ("costs", sizing::costs),
+    ("scale", sizing::scale),
 ];
+
+/// The parts that `ferrymq-compare` measures.
+const COMPARED: [&str; 4] = ["workloads", "deep", "channel", "replicated"];
 
 const WITH_BASELINE: [&str; 5] = ["workloads", "deep", "channel", "replicated", "journal"];
 
 /// Parses the value of `--only`.
-pub(crate) fn parts(list: &str) -> Result<Vec<String>, String> {
+pub(crate) fn parts(list: &str) -> Result<Vec<String>> {
     let known: Vec<&str> = PARTS.iter().map(|(name, _)| *name).collect();
     match list.split(',').find(|name| !known.contains(name)) {
         Some(name) => Err(format!(
@@ -115,36 +156,27 @@ fn selected(only: &[String]) -> impl Iterator<Item = &'static (&'static str, Par
 
 /// Whether one of the parts needs the comparison's load generator.
 pub(crate) fn compares(only: &[String]) -> bool {
-    selected(only).any(|(_, part)| matches!(part, Compared(_)))
+    selected(only).any(|(name, _)| COMPARED.contains(name))
 }
 
-fn example(workspace: &Workspace, name: &str) -> Result<Value, String> {
-    let mut run = workspace.cargo(&["run", "--locked", "--release", "--package=ferrymq-engine"]);
-    let table = stdout(run.args(["--example", name]))?;
+fn engine_growth(bench: &Bench<'_>) -> Result<Value> {
+    let mut run =
+        bench
+            .workspace
+            .cargo(&["run", "--locked", "--release", "--package=ferrymq-engine"]);
+    let table = stdout(run.arg("--example=growth"))?;
     println!("{table}");
     Ok(table.lines().collect())
 }
 
-/// The middle one.
-fn median(samples: &[Sample], of: impl Fn(&Sample) -> f64) -> f64 {
-    middle(samples.iter().map(of).collect())
-}
-
-fn middle(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(0.0)
-}
-
 /// Measures `binary`, or a release build. The tables go to stdout, and as JSON to `bench.json` in the target directory.
-pub(crate) fn run(
-    workspace: &Workspace,
-    binary: Option<&Path>,
-    plan: &Plan,
-) -> Result<(), Outcome> {
+pub(crate) fn run(workspace: &Workspace, binary: Option<&Path>, plan: &Plan) -> Result<()> {
     let takes_baseline = selected(&plan.parts).any(|(name, _)| WITH_BASELINE.contains(name));
     if plan.baseline.is_some() && !takes_baseline {
         let parts = WITH_BASELINE.join(",");
-        return Err(format!("--baseline needs one of these parts in --only: {parts}").into());
+        return Err(format!(
+            "--baseline needs one of these parts in --only: {parts}"
+        ));
     }
     let mut packages = Vec::from_iter(compares(&plan.parts).then_some(compare::PROGRAM));
     packages.extend(binary.is_none().then_some("ferrymq"));
@@ -152,15 +184,16 @@ pub(crate) fn run(
     let binary = binary.map_or_else(|| release.join("ferrymq"), Path::to_owned);
 
     let directory = target.join(format!("bench-{}", std::process::id()));
+    let bench = Bench {
+        workspace,
+        binary: &binary,
+        directory: &directory,
+        plan,
+    };
     let mut document = json!({});
-    for (name, part) in selected(&plan.parts) {
+    for (name, measure) in selected(&plan.parts) {
         fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
-        let result = match part {
-            Example => example(workspace, name),
-            WithClients(measure) => measure(workspace, &binary, &directory, plan),
-            Own(measure) => measure(&binary, &directory, plan),
-            Compared(comparison) => comparison.measure(&release, &binary, target, plan),
-        };
+        let result = measure(&bench);
         // What is left is in a directory of its own, to be removed by hand.
         drop(fs::remove_dir_all(&directory));
         document[name] = result.map_err(|error| format!("{name}: {error}"))?;
@@ -188,13 +221,13 @@ mod tests {
     }
 
     #[test]
-    fn the_middle_of_five_is_shown() {
-        assert!((middle(vec![5.0, 1.0, 9.0, 2.0, 3.0]) - 3.0).abs() < f64::EPSILON);
-    }
-
-    #[test]
     fn what_is_compared_by_name_is_in_the_table() {
         let is_there = |name: &str| PARTS.iter().any(|(part, _)| *part == name);
-        assert!(WITH_BASELINE.iter().all(|name| is_there(name)));
+        assert!(
+            WITH_BASELINE
+                .iter()
+                .chain(&COMPARED)
+                .all(|name| is_there(name))
+        );
     }
 }

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
-use crate::run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use crate::run::Workspace;
 
 pub(crate) const PROGRAM: &str = "ferrymq-compare";
 
@@ -14,7 +16,7 @@ pub(crate) fn builds_ferrymq(arguments: &[String]) -> bool {
 }
 
 /// Builds the packages with optimisation, and returns the directory of their programs. One build compiles shared libraries once.
-pub(crate) fn build(workspace: &Workspace, packages: &[&str]) -> Result<PathBuf, Outcome> {
+pub(crate) fn build(workspace: &Workspace, packages: &[&str]) -> Result<PathBuf> {
     if !packages.is_empty() {
         let mut build = workspace.cargo(&["build", "--locked", "--release"]);
         workspace.step(build.args(packages.iter().flat_map(|name| ["--package", name])))?;
@@ -23,7 +25,7 @@ pub(crate) fn build(workspace: &Workspace, packages: &[&str]) -> Result<PathBuf,
 }
 
 /// The target directory stays locked meanwhile, so that no other clone replaces the binary.
-pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<ExitCode, Outcome> {
+pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<ExitCode> {
     let mut packages = vec![PROGRAM];
     packages.extend(builds_ferrymq(arguments).then_some("ferrymq"));
     let release = build(workspace, &packages)?;

@@ -2,18 +2,20 @@
 
 use std::fs;
 
-use crate::run::{Outcome, Workspace, stdout};
+use ferrymq_launcher::{Result, stdout};
+
+use crate::run::Workspace;
 use crate::tools;
 
 const DENY_VERSION: &str = "0.19.0";
 
 /// Licences, banned crates and sources. The result depends only on the commit.
-pub(crate) fn check_policy(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn check_policy(workspace: &Workspace) -> Result<()> {
     deny(workspace, &["bans", "licenses", "sources"])
 }
 
 /// Everything, with the registry and the advisory database as they are today. It fails if either cannot be reached.
-pub(crate) fn check_for_release(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn check_for_release(workspace: &Workspace) -> Result<()> {
     let path = workspace.root.join("Cargo.toml");
     let manifest = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
     check_pins(&manifest, |name| newest_version(workspace, name))?;
@@ -21,20 +23,14 @@ pub(crate) fn check_for_release(workspace: &Workspace) -> Result<(), Outcome> {
 }
 
 /// Installs cargo-deny if it is missing. Without `checks`, it runs all of them.
-fn deny(workspace: &Workspace, checks: &[&str]) -> Result<(), Outcome> {
-    let program = match tools::conda(workspace, &format!("cargo-deny={DENY_VERSION}")) {
-        Some(prefix) => prefix.join("bin/cargo-deny"),
-        None => tools::compiled(workspace, "cargo-deny", DENY_VERSION)?,
-    };
-    let mut command = workspace.command(program);
-    workspace.step(
-        command
-            .args(["check", "--hide-inclusion-graph"])
-            .args(checks),
-    )
+fn deny(workspace: &Workspace, checks: &[&str]) -> Result<()> {
+    let mut command =
+        workspace.command(tools::rust_program(workspace, "cargo-deny", DENY_VERSION)?);
+    command.args(["check", "--hide-inclusion-graph"]);
+    workspace.step(command.args(checks))
 }
 
-fn newest_version(workspace: &Workspace, name: &str) -> Result<String, String> {
+fn newest_version(workspace: &Workspace, name: &str) -> Result<String> {
     // Inside a workspace, cargo describes the locked version.
     let mut info = workspace.cargo(&["info", "--color=never", name]);
     let text = stdout(info.current_dir("/"))?;
@@ -47,10 +43,7 @@ fn newest_version(workspace: &Workspace, name: &str) -> Result<String, String> {
 }
 
 /// `cargo update` never moves an exact pin. Each must be the newest version, or its comment must say `reviewed NEWEST:`.
-fn check_pins(
-    manifest: &str,
-    newest: impl Fn(&str) -> Result<String, String>,
-) -> Result<(), String> {
+fn check_pins(manifest: &str, newest: impl Fn(&str) -> Result<String>) -> Result<()> {
     let mut outdated = Vec::new();
     for line in manifest.lines() {
         let (entry, comment) = line.split_once('#').unwrap_or((line, ""));

@@ -3,21 +3,20 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ferrymq_launcher::Result;
+
 use crate::python::Python;
-use crate::run::{Outcome, Workspace};
+use crate::run::{Workspace, emptied};
 use crate::tools;
 
 /// It builds the packaged manual.
 pub(crate) const MDBOOK_VERSION: &str = "0.5.2";
 
 /// Writes the packages of `binary` to `dist/`, and runs a cluster from each package that contains it.
-pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
+pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<()> {
     let script = |name: &str| workspace.command(workspace.root.join("deploy/packages").join(name));
     let out = emptied(workspace.root.join("dist"))?;
-    let mdbook = match tools::conda(workspace, &format!("mdbook={MDBOOK_VERSION}")) {
-        Some(prefix) => prefix.join("bin/mdbook"),
-        None => tools::compiled(workspace, "mdbook", MDBOOK_VERSION)?,
-    };
+    let mdbook = tools::rust_program(workspace, "mdbook", MDBOOK_VERSION)?;
     let mut build = script("build.sh");
     workspace.step(build.env("MDBOOK", mdbook).arg(binary).arg(&out))?;
     Python::prepare(workspace)?.wheel(&out)?;
@@ -32,26 +31,12 @@ pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
         };
         let unpacked = emptied(workspace.target.join("unpacked"))?;
         let ([before, after], mut unpack) = (arguments, workspace.command(program));
-        workspace.step(
-            unpack
-                .current_dir(&unpacked)
-                .arg(before)
-                .arg(package)
-                .arg(after),
-        )?;
+        unpack.current_dir(&unpacked);
+        workspace.step(unpack.arg(before).arg(package).arg(after))?;
         workspace.step(script("smoke-test.sh").arg(unpacked.join(inside)))?;
     }
     for package in packages {
         eprintln!("xtask: wrote {}", package.display());
     }
     Ok(())
-}
-
-fn emptied(folder: PathBuf) -> Result<PathBuf, String> {
-    let failed = |error| format!("{}: {error}", folder.display());
-    if folder.exists() {
-        fs::remove_dir_all(&folder).map_err(failed)?;
-    }
-    fs::create_dir_all(&folder).map_err(failed)?;
-    Ok(folder)
 }

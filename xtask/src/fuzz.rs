@@ -6,7 +6,9 @@
 use std::fs;
 use std::path::Path;
 
-use crate::run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use crate::run::Workspace;
 
 /// How the compiler notes what a text reaches. As cargo-fuzz has it.
 const FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
@@ -22,7 +24,7 @@ const CCDT_BYTES_MAX: usize = 7000;
 const TARGETS: [&str; 7] = ["mqsc", "dn", "sslpeer", "selector", "rfh2", "amqp", "ccdt"];
 
 /// Builds the fuzzers in a target directory of their own, and runs each for so many minutes. Their corpora are kept for the next run.
-pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
+pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<()> {
     let folder = workspace.root.join("fuzz");
     let target = workspace.target.join("fuzz");
     // Said, so that the flags are not for build scripts too.
@@ -35,12 +37,10 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
     workspace.step(&mut build)?;
 
     for name in TARGETS {
-        let (corpus, found) = (
-            target.join(name).join("corpus"),
-            target.join(name).join("found"),
-        );
-        make(&corpus)?;
-        make(&found)?;
+        let [corpus, found] = ["corpus", "found"].map(|folder| target.join(name).join(folder));
+        for folder in [&corpus, &found] {
+            fs::create_dir_all(folder).map_err(|e| format!("create {}: {e}", folder.display()))?;
+        }
         let mut fuzz = workspace.command(target.join(&machine).join("release").join(name));
         if name == "mqsc" {
             write_seeds(&workspace.root.join("cluster-config"), ".mqsc", &corpus)?;
@@ -64,8 +64,8 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
 }
 
 /// Adds each line of the files in `folder` whose names end with `suffix` to a corpus.
-fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome> {
-    let failed = |error: std::io::Error| Outcome::Failed(format!("write seeds: {error}"));
+fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<()> {
+    let failed = |error: std::io::Error| format!("write seeds: {error}");
     let mut number = 0_u32;
     for entry in fs::read_dir(folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
@@ -93,9 +93,4 @@ fn from_hex(line: &str) -> Vec<u8> {
     pairs
         .filter_map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok())
         .collect()
-}
-
-fn make(folder: &Path) -> Result<(), Outcome> {
-    fs::create_dir_all(folder)
-        .map_err(|error| Outcome::Failed(format!("make {}: {error}", folder.display())))
 }

@@ -3,29 +3,31 @@
 use std::fs;
 use std::path::Path;
 
+use ferrymq_launcher::Result;
+
 use crate::amqp_clients::maven;
-use crate::run::{Outcome, Workspace, on_path};
+use crate::run::{Workspace, on_path};
 
 pub(crate) const POM: &str = "clients/java/pom.xml";
 
 /// Builds it with its tests, in a folder for each module. A failed build leaves nothing for the tests to find.
-pub(crate) fn build(workspace: &Workspace, folder: &Path) -> Result<(), Outcome> {
+pub(crate) fn build(workspace: &Workspace, folder: &Path) -> Result<()> {
     let partial = folder.with_extension("partial");
     let failed = |error| format!("build {}: {error}", folder.display());
-    let build = || -> Result<(), Outcome> {
+    let build = || -> Result<()> {
         for old in [folder, &partial].into_iter().filter(|old| old.exists()) {
             fs::remove_dir_all(old).map_err(failed)?;
         }
         let output = format!("-Doutput={}", partial.display());
         workspace.step(maven(workspace, POM).args(["--quiet", "-Pall", "package", &output]))?;
-        Ok(fs::rename(&partial, folder).map_err(failed)?)
+        fs::rename(&partial, folder).map_err(failed)
     };
     workspace.if_changed("java", &["clients/java", file!()], build)?;
     if folder.exists() { Ok(()) } else { build() }
 }
 
 /// Writes its package to `out`, and runs the README's example from that against `binary`.
-pub(crate) fn package(workspace: &Workspace, binary: &Path, out: &Path) -> Result<(), Outcome> {
+pub(crate) fn package(workspace: &Workspace, binary: &Path, out: &Path) -> Result<()> {
     if on_path("mvn").is_none() {
         eprintln!("xtask: the Java library is not packaged: install a JDK and Maven");
         return Ok(());

@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
+use ferrymq_launcher::{Result, stdout};
 use serde_json::Value;
 
 use crate::python::Python;
-use crate::run::{Outcome, Workspace};
+use crate::run::{Workspace, capture};
 
 /// The last commit before these checks existed.
 const BASELINE: &str = crate::release::FIRST;
 
-pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     let new = NewCode::since_baseline(workspace);
     let mut findings = BTreeSet::new();
     for file in workspace.timed("rustfmt", || unformatted(workspace, &new))? {
@@ -32,7 +32,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
         eprintln!("{finding}");
     }
     if !compiles || !findings.is_empty() {
-        return Err(Outcome::Failed("rustfmt or clippy failed".to_owned()));
+        return Err("rustfmt or clippy failed".to_owned());
     }
     let python = Python::prepare(workspace)?;
     python.lint()?;
@@ -45,7 +45,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
 }
 
 /// Applies clippy's safe suggestions to new lines, and formats the files that have new lines.
-pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn fix(workspace: &Workspace) -> Result<()> {
     let new = NewCode::since_baseline(workspace);
     let (messages, _) = clippy(workspace)?;
     // From the end of each file, so that the offsets of the others stay valid.
@@ -63,7 +63,7 @@ pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
         // Given a path, rustfmt would also format the modules that the file declares.
         let source = fs::File::open(&path).map_err(failed)?;
         let (formatted, true) = capture(workspace.command("rustfmt").stdin(source))? else {
-            return Err(format!("rustfmt failed on {file}").into());
+            return Err(format!("rustfmt failed on {file}"));
         };
         fs::write(&path, formatted).map_err(failed)?;
     }
@@ -71,7 +71,7 @@ pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
 }
 
 /// The files with new lines that rustfmt would change.
-fn unformatted(workspace: &Workspace, new: &NewCode) -> Result<BTreeSet<String>, String> {
+fn unformatted(workspace: &Workspace, new: &NewCode) -> Result<BTreeSet<String>> {
     let mut check = workspace.cargo(&["fmt", "--all", "--check", "--", "-l"]);
     let (files, is_formatted) = capture(check.current_dir(&workspace.root))?;
     if !is_formatted && files.is_empty() {
@@ -86,7 +86,7 @@ fn unformatted(workspace: &Workspace, new: &NewCode) -> Result<BTreeSet<String>,
 }
 
 /// Clippy's diagnostics, and whether the workspace compiles.
-fn clippy(workspace: &Workspace) -> Result<(Vec<Value>, bool), String> {
+fn clippy(workspace: &Workspace) -> Result<(Vec<Value>, bool)> {
     let mut command = workspace.cargo(&["clippy", "--workspace", "--all-targets"]);
     let (lines, compiles) = capture(command.arg("--message-format=json"))?;
     let message = |line: &str| Some(line.parse::<Value>().ok()?.get_mut("message")?.take());
@@ -100,39 +100,18 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 /// A file, a range of its bytes, and their replacement.
 type Edit<'a> = (&'a str, Range<usize>, &'a str);
 
-/// The standard output of a command, and whether it succeeded.
-fn capture(command: &mut Command) -> Result<(String, bool), String> {
-    let output = command.stderr(Stdio::inherit()).output();
-    let output = output.map_err(|error| format!("run {command:?}: {error}"))?;
-    Ok((
-        String::from_utf8_lossy(&output.stdout).into_owned(),
-        output.status.success(),
-    ))
-}
-
-/// The changed lines of each file that the baseline has. Every line of any other file is new.
+/// The changed lines of each file that the baseline has, also under another name. Every line of any other file is new.
 struct NewCode(BTreeMap<String, Vec<Range<u64>>>);
 
 impl NewCode {
     /// Without the baseline, as in a shallow clone, everything counts as new.
     fn since_baseline(workspace: &Workspace) -> Self {
-        let git = |arguments: &[&str]| {
-            capture(workspace.command("git").args(arguments))
-                .unwrap_or_default()
-                .0
-        };
+        let git =
+            |line: &str| stdout(workspace.command("git").args(line.split(' '))).unwrap_or_default();
+        let diff = "diff -U0 --find-renames -l0 --no-prefix --no-color --no-ext-diff";
         Self::parse(
-            &git(&["ls-tree", "-r", "--name-only", BASELINE]),
-            &git(&[
-                "diff",
-                "-U0",
-                "--no-prefix",
-                "--no-color",
-                "--no-ext-diff",
-                BASELINE,
-                "--",
-                "*.rs",
-            ]),
+            &git(&format!("ls-tree -r --name-only {BASELINE}")),
+            &git(&format!("{diff} {BASELINE} -- *.rs")),
         )
     }
 
@@ -143,6 +122,9 @@ impl NewCode {
             .collect();
         let mut file = "";
         for line in diff.lines() {
+            if let Some(moved) = line.strip_prefix("rename to ") {
+                files.insert(moved.to_owned(), Vec::new());
+            }
             file = line.strip_prefix("+++ ").unwrap_or(file);
             if let Some(added) = line
                 .strip_prefix("@@ ")
@@ -207,11 +189,11 @@ mod tests {
     fn only_new_files_and_changed_lines_are_gated() {
         let new = NewCode::parse(
             "old.rs\nedited.rs",
-            "+++ edited.rs\n@@ -2 +2 @@ fn a\n@@ -4,0 +5,2 @@\n",
+            "rename to moved.rs\n+++ edited.rs\n@@ -2 +2 @@ fn a\n@@ -4,0 +5,2 @@\n",
         );
         let gated =
             |file| Vec::from_iter((1..8).filter(|&line| new.contains(file, &(line..line + 1))));
-        assert!(gated("old.rs").is_empty());
+        assert!(gated("old.rs").is_empty() && gated("moved.rs").is_empty());
         assert_eq!(gated("edited.rs"), [2, 5, 6]);
         assert_eq!(gated("added.rs").len(), 7);
     }

@@ -26,7 +26,9 @@ mod upgrade;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use run::Workspace;
 use suites::Tier;
 
 /// Every command and what it does, in the order in which the usage lists them.
@@ -43,7 +45,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "ci",
-        "run lint, docs, tidy, cargo-deny without advisories, then test --all",
+        "run lint, docs, tidy, cargo-deny without advisories, then test --all and upgrade",
     ),
     (
         "lint",
@@ -81,7 +83,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "upgrade",
-        "upgrade three nodes of the last release under load: --from OLD_BINARY [--to NEW_BINARY]",
+        "upgrade three nodes of the last release under load: [--from OLD_BINARY] [--to NEW_BINARY]",
     ),
     (
         "dist",
@@ -125,12 +127,7 @@ struct Options {
     replicas: Option<u64>,
     messages: Option<u64>,
     cases: Option<String>,
-    runs: Option<u64>,
-    shorter: Option<u64>,
-    deep: Option<u64>,
-    failovers: Option<u64>,
-    parts: Vec<String>,
-    baseline: Option<PathBuf>,
+    bench: bench::Plan,
     from: Option<PathBuf>,
     to: Option<PathBuf>,
     binary: Option<PathBuf>,
@@ -138,19 +135,20 @@ struct Options {
     passed_on: Vec<String>,
 }
 
-fn binary_path(option: &str, value: Option<&String>) -> Result<PathBuf, String> {
-    let path = value.ok_or(format!("{option} needs the path of a ferrymq binary"))?;
+fn binary_path(option: &str, path: &str) -> Result<PathBuf> {
     std::fs::canonicalize(path).map_err(|error| format!("{option} {path}: {error}"))
 }
 
-fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
+fn parse(command: &str, arguments: &[String]) -> Result<Options> {
+    if !COMMANDS.iter().any(|(name, _)| *name == command) {
+        return Err(format!("unknown command {command}"));
+    }
     let mut options = Options::default();
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
-        let mut number = || -> Result<u64, String> {
-            let text = arguments
-                .next()
-                .ok_or(format!("{argument} needs a number"))?;
+        let mut value = || arguments.next().ok_or(format!("{argument} needs a value"));
+        let mut number = || -> Result<u64> {
+            let text = value()?;
             text.parse()
                 .map_err(|_| format!("{argument} needs a number, not {text:?}"))
         };
@@ -173,7 +171,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("sim", "--properties") => options.properties = true,
             ("sim", "--seeds") => options.seeds = Some(number()?),
             ("sim", "--first") => options.first = Some(number()?),
-            ("chaos", "--minutes") => options.minutes = Some(number()?.max(1)),
+            ("chaos" | "fuzz", "--minutes") => options.minutes = Some(number()?.max(1)),
             ("chaos", "--seed") => options.seed = Some(number()?),
             ("chaos", "--threads") => match number()? {
                 0 => return Err("--threads needs at least 1".to_owned()),
@@ -185,30 +183,20 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
                 count => return Err(format!("--replicas needs 3 or 5, not {count}")),
             },
             ("chaos", "--messages") => options.messages = Some(number()?),
-            ("chaos", "--cases") => {
-                options.cases = Some(
-                    arguments
-                        .next()
-                        .ok_or("--cases needs parts of case names")?
-                        .clone(),
-                );
-            }
-            ("fuzz", "--minutes") => options.minutes = Some(number()?.max(1)),
-            ("bench", "--runs") => options.runs = Some(number()?.max(1)),
-            ("bench", "--shorter") => options.shorter = Some(number()?.max(1)),
-            ("bench", "--deep") => options.deep = Some(number()?.max(100)),
-            ("bench", "--failovers") => options.failovers = Some(number()?.max(1)),
-            ("bench", "--only") => options
-                .parts
-                .extend(bench::parts(arguments.next().map_or("", String::as_str))?),
+            ("chaos", "--cases") => options.cases = Some(value()?.clone()),
+            ("bench", "--runs") => options.bench.runs = number()?.max(1),
+            ("bench", "--shorter") => options.bench.shorter = number()?.max(1),
+            ("bench", "--deep") => options.bench.deep = number()?.max(100),
+            ("bench", "--failovers") => options.bench.failovers = number()?.max(1),
+            ("bench", "--only") => options.bench.parts.extend(bench::parts(value()?)?),
             ("bench", "--baseline") => {
-                options.baseline = Some(binary_path(argument, arguments.next())?)
+                options.bench.baseline = Some(binary_path(argument, value()?)?)
             }
             ("bench" | "chaos" | "demo", "--binary") => {
-                options.binary = Some(binary_path(argument, arguments.next())?)
+                options.binary = Some(binary_path(argument, value()?)?)
             }
-            ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
-            ("upgrade", "--to") => options.to = Some(binary_path(argument, arguments.next())?),
+            ("upgrade", "--from") => options.from = Some(binary_path(argument, value()?)?),
+            ("upgrade", "--to") => options.to = Some(binary_path(argument, value()?)?),
             _ => return Err(format!("{command} has no option {argument}")),
         }
     }
@@ -220,16 +208,22 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
     if options.storage && options.properties {
         return Err("give either --storage or --properties".to_owned());
     }
+    let first = options.passed_on.first().map_or("", String::as_str);
+    if command == "cargo" && !["build", "check", "doc", "run", "test"].contains(&first) {
+        let usage =
+            "cargo takes build, check, doc, run or test, because it runs in a copy of the sources";
+        return Err(usage.to_owned());
+    }
     Ok(options)
 }
 
-fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
+fn execute(command: &str, options: &Options) -> Result<ExitCode> {
     let builds = match command {
         "tidy" => false,
         "bench" | "demo" => options.binary.is_none(),
         "compare" => compare::builds_ferrymq(&options.passed_on),
-        "upgrade" => options.from.is_some() && options.to.is_none(),
-        _ => COMMANDS.iter().any(|(name, _)| *name == command),
+        "upgrade" => options.from.is_none() || options.to.is_none(),
+        _ => true,
     };
     // First, since what it installs decides how everything is built.
     if matches!(command, "test" | "ci" | "lint" | "chaos") {
@@ -239,7 +233,8 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     }
     let mut workspace = Workspace::find();
     // These build the load generator even if they are given a binary.
-    if builds || command == "compare" || command == "bench" && bench::compares(&options.parts) {
+    if builds || command == "compare" || command == "bench" && bench::compares(&options.bench.parts)
+    {
         workspace.prepare_build()?;
     }
     // Before the long build.
@@ -256,7 +251,6 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         workspace.set(rocksdb::environment(&workspace, release)?);
     }
     match command {
-        "setup" => {}
         "demo" => {
             let binary = match &options.binary {
                 Some(binary) => binary.clone(),
@@ -276,6 +270,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             suites::static_checks(&workspace)?;
             tidy::check(&workspace)?;
             suites::test(&workspace, Tier::All, &[])?;
+            upgrade::run(&workspace, None, None)?;
         }
         "lint" => lint::run(&workspace)?,
         "tidy" => tidy::check(&workspace)?,
@@ -283,32 +278,14 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "sim" => suites::simulate(&workspace, options)?,
         "cargo" => build::cargo(&workspace, &options.passed_on)?,
         "chaos" => chaos::run(&workspace, options)?,
-        "bench" => {
-            let plan = bench::Plan {
-                runs: options.runs.unwrap_or(5),
-                shorter: options.shorter.unwrap_or(1),
-                deep: options.deep.unwrap_or(1_000_000),
-                failovers: options.failovers.unwrap_or(50),
-                parts: options.parts.clone(),
-                baseline: options.baseline.clone(),
-            };
-            bench::run(&workspace, options.binary.as_deref(), &plan)?;
-        }
+        "bench" => bench::run(&workspace, options.binary.as_deref(), &options.bench)?,
         "compare" => return compare::run(&workspace, &options.passed_on),
         "dist" | "release" => dist::run(&workspace, &build::release(&workspace)?)?,
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
-        "upgrade" => {
-            let Some(old) = &options.from else {
-                return Err(Outcome::Usage("upgrade needs --from OLD_BINARY".to_owned()));
-            };
-            let new = match &options.to {
-                Some(binary) => binary.clone(),
-                None => build::development(&workspace)?,
-            };
-            upgrade::run(old, &new)?;
-        }
+        "upgrade" => upgrade::run(&workspace, options.from.as_deref(), options.to.as_deref())?,
         "docs" => suites::docs(&workspace)?,
-        _ => return Err(Outcome::Usage(format!("unknown command {command}"))),
+        // `setup`, which is done.
+        _ => {}
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -319,20 +296,17 @@ fn main() -> ExitCode {
         eprint!("{}", usage());
         return ExitCode::from(2);
     };
-    let result = parse(command, rest)
-        .map_err(Outcome::Usage)
-        .and_then(|options| execute(command, &options));
-    match result {
-        Ok(code) => code,
-        Err(Outcome::Usage(message)) => {
+    let options = match parse(command, rest) {
+        Ok(options) => options,
+        Err(message) => {
             eprintln!("xtask: {message}\n\n{}", usage());
-            ExitCode::from(2)
+            return ExitCode::from(2);
         }
-        Err(Outcome::Failed(message)) => {
-            eprintln!("xtask: {message}");
-            ExitCode::FAILURE
-        }
-    }
+    };
+    execute(command, &options).unwrap_or_else(|message| {
+        eprintln!("xtask: {message}");
+        ExitCode::FAILURE
+    })
 }
 
 #[cfg(test)]
@@ -364,7 +338,7 @@ mod tests {
 
     #[test]
     fn an_unknown_command_is_a_usage_error() {
-        let error = execute("tets", &Options::default()).unwrap_err();
-        assert_eq!(error, Outcome::Usage("unknown command tets".to_owned()));
+        assert_eq!(parse("tets", &[]), Err("unknown command tets".to_owned()));
+        assert!(parse("cargo", &words("update")).is_err());
     }
 }

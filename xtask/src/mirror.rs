@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::run::stdout;
+use ferrymq_launcher::stdout;
 
 /// While this exists, no other clone builds in the target directory.
 #[derive(Debug)]

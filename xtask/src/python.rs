@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use crate::run::{Workspace, succeeds};
 
 const CLIENT: &str = "clients/python";
 
@@ -16,30 +18,18 @@ pub(crate) struct Python<'a> {
 }
 
 impl<'a> Python<'a> {
-    pub(crate) fn prepare(workspace: &'a Workspace) -> Result<Self, Outcome> {
+    pub(crate) fn prepare(workspace: &'a Workspace) -> Result<Self> {
         let folder = workspace.target.join("python");
         let python = Self {
             workspace,
             interpreter: folder.join("bin/python"),
         };
         if !succeeds(&mut python.module(".", &["pip", "--version"])) {
-            workspace.step(
-                system_interpreter()
-                    .args(["-m", "venv", "--clear"])
-                    .arg(&folder),
-            )?;
+            let mut create = system_interpreter();
+            workspace.step(create.args(["-m", "venv", "--clear"]).arg(&folder))?;
         }
-        let mut install = python.module(
-            ".",
-            &[
-                "pip",
-                "install",
-                "--quiet",
-                "--no-compile",
-                "-e",
-                &format!("{CLIENT}[dev]"),
-            ],
-        );
+        let mut install = python.module(".", &["pip", "install", "--quiet", "--no-compile"]);
+        install.args(["-e", &format!("{CLIENT}[dev]")]);
         let inputs = [&format!("{CLIENT}/pyproject.toml"), REQUIREMENTS, file!()];
         workspace.if_changed("python/pip", &inputs, || {
             workspace.step(install.args(["-r", REQUIREMENTS]))
@@ -62,13 +52,13 @@ impl<'a> Python<'a> {
     }
 
     /// Builds the client's wheel in `folder`.
-    pub(crate) fn wheel(&self, folder: &Path) -> Result<(), Outcome> {
+    pub(crate) fn wheel(&self, folder: &Path) -> Result<()> {
         let build = ["pip", "wheel", "--quiet", "--no-deps", ".", "--wheel-dir"];
         self.workspace.step(self.module(CLIENT, &build).arg(folder))
     }
 
     /// ruff on all Python code, mypy on the client's source and the manual's tools.
-    pub(crate) fn lint(&self) -> Result<(), Outcome> {
+    pub(crate) fn lint(&self) -> Result<()> {
         let mut ruff = self.module(".", &["ruff", "check"]);
         self.workspace
             .step(ruff.current_dir(&self.workspace.root))?;
@@ -110,8 +100,4 @@ pub(crate) fn can_compile_proton() -> bool {
     let header = "import os, sysconfig; os.stat(sysconfig.get_path('include') + '/Python.h')";
     succeeds(system_interpreter().args(["-c", header]))
         && succeeds(Command::new("pkg-config").arg("openssl"))
-}
-
-fn succeeds(command: &mut Command) -> bool {
-    command.output().is_ok_and(|output| output.status.success())
 }

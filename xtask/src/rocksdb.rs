@@ -12,7 +12,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 use std::{env, fs, thread};
 
-use crate::run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use crate::run::Workspace;
 use crate::tidy::metadata;
 
 /// Source files in one unit. Larger units save little more time and need more memory.
@@ -32,7 +34,7 @@ const FLAGS: &str = "-w -fPIC -ffunction-sections -fdata-sections -include cstdi
 pub(crate) fn environment(
     workspace: &Workspace,
     release: bool,
-) -> Result<Vec<(&'static str, OsString)>, Outcome> {
+) -> Result<Vec<(&'static str, OsString)>> {
     if let Some(folder) = env::var_os("ROCKSDB_LIB_DIR") {
         if env::var_os("ROCKSDB_STATIC").is_some() {
             return Ok(Vec::new());
@@ -83,7 +85,7 @@ struct Build {
 }
 
 impl Build {
-    fn plan(workspace: &Workspace, release: bool) -> Result<Self, Outcome> {
+    fn plan(workspace: &Workspace, release: bool) -> Result<Self> {
         let graph = metadata::load(workspace)?;
         let source_of = |name: &str| {
             let package = graph.packages.values().find(|package| package.name == name);
@@ -111,7 +113,7 @@ impl Build {
         })
     }
 
-    fn run(&self) -> Result<(), String> {
+    fn run(&self) -> Result<()> {
         let list = self.source.join("rocksdb_lib_sources.txt");
         let units = units(&fs::read_to_string(&list).map_err(|error| failed(&list, &error))?);
         let scratch = self.folder.join("objects");
@@ -151,7 +153,7 @@ impl Build {
         fs::remove_dir_all(&scratch).map_err(|error| failed(&scratch, &error))
     }
 
-    fn compile(&self, unit: &str, object: &Path) -> Result<(), String> {
+    fn compile(&self, unit: &str, object: &Path) -> Result<()> {
         if object.is_file() {
             return Ok(());
         }
@@ -194,7 +196,7 @@ fn units(list: &str) -> Vec<String> {
 }
 
 /// Runs `command`, then renames its output, so that an interrupted run never leaves a file that looks complete.
-fn produce(command: &mut Command, partial: &Path, complete: &Path) -> Result<(), String> {
+fn produce(command: &mut Command, partial: &Path, complete: &Path) -> Result<()> {
     let status = command
         .status()
         .map_err(|error| format!("run {command:?}: {error}"))?;

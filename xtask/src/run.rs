@@ -3,28 +3,13 @@
 use std::cell::RefCell;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use std::{env, fs};
 
-use ferrymq_launcher::quote;
+use ferrymq_launcher::{Result, command_line, quote, stdout};
 
 use crate::mirror::Mirror;
 use crate::timing::{Stopwatch, Timing};
-
-/// Why a command ended early.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
-    /// The command line is wrong: exit code 2.
-    Usage(String),
-    /// Something that was run or checked failed: exit code 1.
-    Failed(String),
-}
-
-impl From<String> for Outcome {
-    fn from(message: String) -> Self {
-        Self::Failed(message)
-    }
-}
 
 /// The workspace and where it is built.
 #[derive(Debug)]
@@ -79,14 +64,12 @@ impl Workspace {
     }
 
     /// Locks the target directory and updates its mirror of the sources, in which cargo runs from now on.
-    pub(crate) fn prepare_build(&mut self) -> Result<(), String> {
+    pub(crate) fn prepare_build(&mut self) -> Result<()> {
         let failed = |error| format!("copy the sources to {}: {error}", self.target.display());
         self.mirror = Some(Mirror::update(&self.root, &self.target).map_err(failed)?);
         // Apart from the artifacts of a plain cargo that has the same target directory.
-        self.set(vec![(
-            "CARGO_BUILD_BUILD_DIR",
-            self.target.join("build").into(),
-        )]);
+        let build = self.target.join("build");
+        self.set(vec![("CARGO_BUILD_BUILD_DIR", build.into())]);
         Ok(())
     }
 
@@ -101,8 +84,8 @@ impl Workspace {
         &self,
         stamp: &str,
         inputs: &[&str],
-        work: impl FnOnce() -> Result<(), Outcome>,
-    ) -> Result<(), Outcome> {
+        work: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
         let Some(mirror) = &self.mirror else {
             return work();
         };
@@ -115,7 +98,7 @@ impl Workspace {
         }
         fs::write(&path, "").map_err(failed)?;
         work()?;
-        Ok(fs::write(&path, fingerprint).map_err(failed)?)
+        fs::write(&path, fingerprint).map_err(failed)
     }
 
     /// Adds variables to the environment of every child.
@@ -145,21 +128,21 @@ impl Workspace {
     }
 
     /// What the compiler calls this kind of machine.
-    pub(crate) fn host(&self) -> Result<String, String> {
+    pub(crate) fn host(&self) -> Result<String> {
         let about = stdout(self.command("rustc").arg("-vV"))?;
         let host = about.lines().find_map(|line| line.strip_prefix("host: "));
         Ok(host.ok_or("rustc -vV names no host")?.to_owned())
     }
 
     /// Prints, runs and times `command`.
-    pub(crate) fn step(&self, command: &mut Command) -> Result<(), Outcome> {
+    pub(crate) fn step(&self, command: &mut Command) -> Result<()> {
         let shown = self.show(command);
         eprintln!("xtask: $ {shown}");
         let name = format!("{:.100}", command_line(command));
         match self.timed(&name, || command.status()) {
             Ok(status) if status.success() => Ok(()),
-            Ok(status) => Err(format!("failed ({status}): {name}").into()),
-            Err(error) => Err(format!("run {name}: {error}").into()),
+            Ok(status) => Err(format!("failed ({status}): {name}")),
+            Err(error) => Err(format!("run {name}: {error}")),
         }
     }
 
@@ -199,25 +182,31 @@ impl Workspace {
     }
 }
 
-fn command_line(command: &Command) -> String {
-    let program = Path::new(command.get_program()).file_name();
-    let words = program.into_iter().chain(command.get_args());
-    quote(words.map(OsStr::to_string_lossy))
-}
-
 /// The output of a command that may fail.
-pub(crate) fn output(command: &mut Command) -> Result<Output, String> {
+pub(crate) fn output(command: &mut Command) -> Result<Output> {
     command.output().map_err(|e| format!("{command:?}: {e}"))
 }
 
-/// The standard output of a command that must succeed.
-pub(crate) fn stdout(command: &mut Command) -> Result<String, String> {
-    let output = output(command)?;
-    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    if output.status.success() {
-        return Ok(out.into_owned());
+/// The standard output of a command whose errors the user sees, and whether it succeeded.
+pub(crate) fn capture(command: &mut Command) -> Result<(String, bool)> {
+    let output = output(command.stderr(Stdio::inherit()))?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    Ok((text, output.status.success()))
+}
+
+/// Whether a command runs and succeeds.
+pub(crate) fn succeeds(command: &mut Command) -> bool {
+    stdout(command).is_ok()
+}
+
+/// Creates a folder, or removes its contents.
+pub(crate) fn emptied(folder: PathBuf) -> Result<PathBuf> {
+    let failed = |error| format!("{}: {error}", folder.display());
+    if folder.exists() {
+        fs::remove_dir_all(&folder).map_err(failed)?;
     }
-    Err(format!("{command:?}: {}\n{out:.2000}{err}", output.status))
+    fs::create_dir_all(&folder).map_err(failed)?;
+    Ok(folder)
 }
 
 /// What `cargo run` sets for xtask and must not reach another cargo: build scripts that watch these variables

@@ -6,7 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::run::{Outcome, Workspace, on_path};
+use ferrymq_launcher::{Result, stdout};
+
+use crate::run::{Workspace, on_path};
 
 /// Something that must be on the machine.
 #[derive(Debug)]
@@ -147,17 +149,17 @@ const CLIENT_NEEDS: &[Need] = &[
 ];
 
 /// Installs what is missing, or says how. Nothing is touched when nothing is missing.
-pub(crate) fn ensure() -> Result<(), Outcome> {
+pub(crate) fn ensure() -> Result<()> {
     install(NEEDS)
 }
 
 /// As [`ensure`], and for the programs that the default tier of tests runs.
-pub(crate) fn ensure_for_tests() -> Result<(), Outcome> {
+pub(crate) fn ensure_for_tests() -> Result<()> {
     install(NEEDS.iter().chain(TEST_NEEDS))
 }
 
 /// As [`ensure`], for the browser, the other languages and the stock clients.
-pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<(), Outcome> {
+pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<()> {
     install(CLIENT_NEEDS)?;
     // If one of these cannot be installed, its tests are listed as skipped.
     let mut path = env::var_os("PATH").unwrap_or_default();
@@ -213,7 +215,7 @@ download() { apt-get -q download "$first" || apt-get -q download "$second"; }
 download || { apt-get -q update && download; }
 dpkg-deb -x ./*.deb . && rm ./*.deb"#;
 
-fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<(), Outcome> {
+fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<()> {
     let missing: Vec<&Need> = needs.into_iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         return Ok(());
@@ -236,10 +238,7 @@ fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<(), Outcome
             (false, false) => eprintln!("xtask: continuing without {}", need.name),
             (false, true) => {
                 let cause = updated.err().unwrap_or_default();
-                return Err(Outcome::Failed(format!(
-                    "{} could not be installed {cause}",
-                    need.name
-                )));
+                return Err(format!("{} could not be installed {cause}", need.name));
             }
         }
     }
@@ -247,12 +246,12 @@ fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<(), Outcome
 }
 
 /// Without root or apt: the one command to run. Fails only if something required is missing.
-fn advise(missing: &[&Need]) -> Result<(), Outcome> {
+fn advise(missing: &[&Need]) -> Result<()> {
     let command = install_command(missing);
     if missing.iter().any(|need| need.required) {
-        return Err(Outcome::Failed(format!(
+        return Err(format!(
             "run this as root, or install the same by other means, then try again:\n  {command}"
-        )));
+        ));
     }
     eprintln!("xtask: to install it, run as root: {command}");
     Ok(())
@@ -270,7 +269,7 @@ fn install_command(missing: &[&Need]) -> String {
     )
 }
 
-fn apt(arguments: &[&str]) -> Result<(), String> {
+fn apt(arguments: &[&str]) -> Result<()> {
     eprintln!("xtask: $ apt-get {}", arguments.join(" "));
     let status = Command::new("apt-get")
         .args(["-q", "-o", "DPkg::Lock::Timeout=120"])
@@ -286,8 +285,7 @@ fn apt(arguments: &[&str]) -> Result<(), String> {
 }
 
 fn is_root() -> bool {
-    let output = Command::new("id").arg("-u").output();
-    output.is_ok_and(|output| output.stdout.trim_ascii() == b"0")
+    stdout(Command::new("id").arg("-u")).is_ok_and(|id| id.trim() == "0")
 }
 
 fn has_cxx() -> bool {
@@ -331,15 +329,9 @@ fn folder_has_libclang(folder: &Path) -> bool {
 }
 
 fn linker_knows_libclang() -> bool {
-    let caches = ["ldconfig", "/sbin/ldconfig"].iter().filter_map(|program| {
-        let output = Command::new(program).arg("-p").output().ok()?;
-        Some(String::from_utf8_lossy(&output.stdout).into_owned())
-    });
-    caches.into_iter().any(|text| {
-        text.lines()
-            .filter_map(|line| line.split_whitespace().next())
-            .any(is_libclang)
-    })
+    let list = |program| stdout(Command::new(program).arg("-p"));
+    let cache = list("ldconfig").or_else(|_| list("/sbin/ldconfig"));
+    cache.is_ok_and(|cache| cache.split_whitespace().any(is_libclang))
 }
 
 /// `<prefix>/lib*/clang/<version>/include/stddef.h`.

@@ -3,19 +3,30 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::{env, fs, thread};
 
+use ferrymq_launcher::{Result, stdout};
+
 use crate::python::Python;
-use crate::run::{Outcome, Workspace, stdout};
-use crate::tidy::documents;
+use crate::run::Workspace;
 use crate::timing::Timing;
 use crate::{Options, amqp_clients, build, dependencies, tools};
 
 const NEXTEST_VERSION: &str = "0.9.132";
 
-/// Simulation seeds unless `FERRYMQ_SIM_SEEDS` or `--seeds` says otherwise.
+/// The seeds of `cargo xtask sim`, unless `--seeds` says otherwise.
 const SIMULATION_SEEDS: u64 = 200;
+
+/// What `FERRYMQ_EXHAUSTIVE=1` sets, for the generated tests that do not read that variable. Without it, they run a sample.
+const EXHAUSTIVE: [(&str, &str); 6] = [
+    ("FERRYMQ_SIM_SEEDS", "200"),
+    ("FERRYMQ_JMS_SEEDS", "1-8"),
+    ("FERRYMQ_IMPORT_SEEDS", "1-2"),
+    ("FERRYMQ_REDELIVERY_SEEDS", "1,2"),
+    ("FERRYMQ_PLANNED_STOPS", "all"),
+    ("FERRYMQ_XA_KILLS", "200"),
+];
 
 /// Tests that run at once for each core. A test of nodes mostly waits.
 const TESTS_PER_CORE: usize = 3;
@@ -79,7 +90,7 @@ pub(crate) enum Tier {
 }
 
 /// Runs the tests of `tier`. With `filters`, only those whose name contains one of them.
-pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Result<(), Outcome> {
+pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Result<()> {
     // A test that cannot set itself up adds a line to the first file. Every test adds one to the second.
     let [skipped, times] =
         ["skipped-tests.txt", "test-times.txt"].map(|f| workspace.target.join(f));
@@ -115,32 +126,33 @@ pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Res
     if tier != Tier::All {
         let groups = Vec::from_iter(ONLY_IN_ALL.iter().map(|(name, _)| *name)).join("; ");
         eprintln!(
-            "xtask: left to `cargo xtask test --all`: more seeds; browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
+            "xtask: left to `cargo xtask test --all`: browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
         );
     }
     result
 }
 
-fn nextest(workspace: &Workspace) -> Result<Command, Outcome> {
-    let program = match tools::conda(workspace, &format!("cargo-nextest={NEXTEST_VERSION}")) {
-        Some(prefix) => prefix.join("bin/cargo-nextest"),
-        None => tools::compiled(workspace, "cargo-nextest", NEXTEST_VERSION)?,
-    };
-    let mut command = workspace.command(program);
+fn nextest(workspace: &Workspace) -> Result<Command> {
+    let mut command = workspace.command(tools::rust_program(
+        workspace,
+        "cargo-nextest",
+        NEXTEST_VERSION,
+    )?);
     command
         .current_dir(workspace.source())
         .args(["nextest", "run"]);
     let tests = thread::available_parallelism().map_or(1, usize::from) * TESTS_PER_CORE;
-    for (variable, default) in [
-        ("NEXTEST_TEST_THREADS", tests.to_string()),
-        ("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS.to_string()),
-    ] {
-        command.env(variable, env::var(variable).unwrap_or(default));
+    let tests = tests.to_string();
+    let mut defaults = vec![("NEXTEST_TEST_THREADS", tests.as_str())];
+    if env::var("FERRYMQ_EXHAUSTIVE").is_ok_and(|value| value == "1") {
+        defaults.extend(EXHAUSTIVE);
     }
+    defaults.retain(|(variable, _)| env::var_os(variable).is_none());
+    command.envs(defaults);
     Ok(command)
 }
 
-fn quick(workspace: &Workspace, mut nextest: Command) -> Result<(), Outcome> {
+fn quick(workspace: &Workspace, mut nextest: Command) -> Result<()> {
     workspace.step(&mut workspace.cargo(&["check", "--workspace", "--all-targets"]))?;
     let git = |arguments: &[&str]| stdout(workspace.command("git").args(arguments));
     let pushed = git(&["merge-base", "HEAD", "@{upstream}"])
@@ -174,6 +186,7 @@ fn packages_of<'a>(root: &Path, files: &'a str) -> BTreeSet<&'a str> {
     let package = |file: &'a str| match Vec::from_iter(file.split('/'))[..] {
         ["crates", name, ..] if root.join("crates").join(name).is_dir() => Some(name),
         ["proto", ..] => Some("ferrymq-proto"),
+        ["tests", "sim", ..] => Some("ferrymq-sim"),
         ["tests", "src", ..] => Some("ferrymq-tests"),
         ["xtask", ..] => Some("xtask"),
         _ => None,
@@ -186,7 +199,7 @@ fn full(
     mut nextest: Command,
     tier: Tier,
     with_doc_tests: bool,
-) -> Result<(), Outcome> {
+) -> Result<()> {
     let python = Python::prepare(workspace)?;
     if tier == Tier::All {
         nextest.env(
@@ -198,10 +211,6 @@ fn full(
         nextest.arg(format!("--filterset=not ({})", groups.join(" | ")));
         let options = env::var("PYTEST_ADDOPTS").unwrap_or_default();
         nextest.env("PYTEST_ADDOPTS", format!("-m 'not tools' {options}"));
-        // The simulators then take their own, smaller numbers of seeds.
-        if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
-            nextest.env_remove("FERRYMQ_SIM_SEEDS");
-        }
         // Each chaos scenario once, without the random faults after them.
         nextest.env("FERRYMQ_CHAOS_SECONDS", "0");
         // With CI=true a skipped test fails, but this tier needs neither root nor the AMQP clients.
@@ -214,7 +223,6 @@ fn full(
             .args(build::WORKSPACE),
     )?;
     let binary = build::development(workspace)?;
-    documented_commands_answer(workspace, &binary)?;
     nextest
         .env("FERRYMQ_BIN", binary)
         .env("FERRYMQ_PYTHON", python.interpreter());
@@ -230,7 +238,7 @@ fn full(
 }
 
 /// The simulators, or the crates' property tests, with fresh seeds unless `--first` gives one.
-pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<(), Outcome> {
+pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<()> {
     let first = options
         .first
         .unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
@@ -257,37 +265,16 @@ pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<(), O
 }
 
 /// Formatting, lints, documentation, dependencies. Edits nothing.
-pub(crate) fn static_checks(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn static_checks(workspace: &Workspace) -> Result<()> {
     crate::lint::run(workspace)?;
     docs(workspace)?;
     dependencies::check_policy(workspace)
 }
 
 /// Documentation of the workspace; a warning is an error.
-pub(crate) fn docs(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn docs(workspace: &Workspace) -> Result<()> {
     let mut command = workspace.cargo(&["doc", "--workspace", "--no-deps"]);
     workspace.step(command.env("RUSTDOCFLAGS", "-D warnings"))
-}
-
-/// Every `ferrymq` command that the README shows is one that the binary explains.
-fn documented_commands_answer(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
-    let path = workspace.root.join("README.md");
-    let text = fs::read_to_string(&path).map_err(|e| format!("read {}: {e}", path.display()))?;
-    for words in documents::binary_commands(&text) {
-        let mut command = Command::new(binary);
-        command.args(&words).arg("--help");
-        command.stdin(Stdio::null()).stdout(Stdio::null());
-        let status = command
-            .status()
-            .map_err(|error| format!("run {}: {error}", binary.display()))?;
-        if !status.success() {
-            return Err(Outcome::Failed(format!(
-                "README.md shows `ferrymq {}`, which the binary does not know",
-                words.join(" ")
-            )));
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::run::{Outcome, Workspace, on_path};
+use ferrymq_launcher::Result;
+
+use crate::run::{Workspace, on_path};
 
 /// The prefix of a conda-forge package, given as `NAME` or `NAME=VERSION`. `None` if it cannot be installed.
 pub(crate) fn conda(workspace: &Workspace, package: &str) -> Option<PathBuf> {
@@ -34,12 +36,11 @@ pub(crate) fn conda(workspace: &Workspace, package: &str) -> Option<PathBuf> {
     Some(prefix)
 }
 
-/// The path of a Rust program, which is compiled unless it is there.
-pub(crate) fn compiled(
-    workspace: &Workspace,
-    name: &str,
-    version: &str,
-) -> Result<PathBuf, Outcome> {
+/// The path of a Rust program: conda-forge's build, or else one that is compiled here once.
+pub(crate) fn rust_program(workspace: &Workspace, name: &str, version: &str) -> Result<PathBuf> {
+    if let Some(prefix) = conda(workspace, &format!("{name}={version}")) {
+        return Ok(prefix.join("bin").join(name));
+    }
     let root = workspace
         .target
         .join(format!("tools/compiled/{name}-{version}"));

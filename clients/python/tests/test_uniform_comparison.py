@@ -50,7 +50,7 @@ def test_programs_see_on_a_cluster_what_they_see_on_one_queue_manager():
 
 
 def test_every_call_of_the_server_has_a_generator():
-    source = (ROOT / "crates/ferrymq-qmgr/src/application/call.rs").read_text()
+    source = (ROOT / "crates/ferrymq-messaging/src/application/call.rs").read_text()
     variants = re.search(r"enum Call \{(.*?)\n\}", source, re.DOTALL)[1]
     grpc = {name.title().replace("_", "") for name in SESSION_CALLS}
     grpc |= {"BackOut", "OpenTopic", "Upload"}

@@ -15,6 +15,7 @@ mod channel_rules;
 mod client_authentication;
 mod crossings;
 mod indirect_routes;
+mod migrate;
 mod parse;
 mod pattern;
 mod precedence;
@@ -38,12 +39,12 @@ pub use channel_rules::{
 pub use client_authentication::{PeerCertificateNames, PeerRefusal, check_peer};
 pub use crossings::{Arrival, arrivals};
 pub use indirect_routes::IndirectRoutes;
+pub use migrate::review_records;
 pub use parse::{PATTERN_LENGTH_MAX, PatternError, PatternErrorKind, parse_distinguished_name};
 pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};
-pub use precedence::{compare_channel_profiles, compare_rules, takes_precedence};
-pub use profiles::compare_profiles;
+pub use precedence::takes_precedence;
 pub use putter::Putter;
-pub use review::{blocks_partners_of, check_rule_change, review_records};
+pub use review::check_rule_change;
 pub use rights::{
     EVERYBODY, Grant, ObjectName, Refusal, User, check, entity_rights, grants, opened,
     records_decide, rights,

@@ -1,6 +1,6 @@
 //! Which connections a CHLAUTH mapping record matches, and which of two matching records decides.
 
-use core::cmp::{Ordering, Reverse};
+use core::cmp::Reverse;
 
 use ferrymq_objects::{ChannelRule, ChannelRuleType, CheckClient, UserSource};
 use ferrymq_types::Glob;
@@ -43,14 +43,6 @@ pub(crate) struct Rank {
     address: Option<Vec<Reverse<u16>>>,
 }
 
-/// The rank in earlier releases, where the record that was set later won a tie.
-pub(crate) type FormerRank = (
-    (usize, usize),
-    u8,
-    (usize, usize),
-    Option<(u8, usize, usize)>,
-);
-
 /// What a mapping record does with a connection. The greater value is the stricter one.
 pub(crate) fn effect(rule: &ChannelRule) -> (bool, CheckClient, bool, &str) {
     match rule.user_source {
@@ -83,29 +75,13 @@ pub fn takes_precedence(one: &ChannelRule, other: &ChannelRule) -> bool {
     rank(one) > rank(other)
 }
 
-/// Orders the profiles of CHLAUTH records by precedence.
-#[must_use]
-pub fn compare_channel_profiles(one: &str, other: &str) -> Ordering {
-    profile_rank(one).cmp(&profile_rank(other))
-}
-
-/// Orders any CHLAUTH records by precedence. Lists, which can overrule every mapping record, are the greatest.
-#[must_use]
-pub fn compare_rules(one: &ChannelRule, other: &ChannelRule) -> Ordering {
-    let key = |rule: &ChannelRule| {
-        let rank = Matcher::new(rule).map(|matcher| matcher.rank());
-        (!rule.rule_type.is_map(), profile_rank(&rule.profile), rank)
-    };
-    key(one).cmp(&key(other))
-}
-
 /// A mapping record with its patterns parsed.
 #[derive(Debug)]
 pub(crate) struct Matcher<'a> {
     pub(crate) rule: &'a ChannelRule,
-    subject: Option<PeerPattern>,
-    issuer: Option<PeerPattern>,
-    address: Option<AddressPattern>,
+    pub(crate) subject: Option<PeerPattern>,
+    pub(crate) issuer: Option<PeerPattern>,
+    pub(crate) address: Option<AddressPattern>,
 }
 
 impl<'a> Matcher<'a> {
@@ -179,7 +155,7 @@ impl<'a> Matcher<'a> {
             )
     }
 
-    const fn identity_rank(&self) -> u8 {
+    pub(crate) const fn identity_rank(&self) -> u8 {
         match self.rule.rule_type {
             ChannelRuleType::PeerName => 3,
             ChannelRuleType::ClientUser | ChannelRuleType::QueueManager => 2,
@@ -205,22 +181,5 @@ impl<'a> Matcher<'a> {
             whole_subject,
             address: self.address.as_ref().map(AddressPattern::narrowness),
         }
-    }
-
-    pub(crate) fn former_rank(&self) -> FormerRank {
-        let names = match &self.subject {
-            Some(subject) => {
-                let (elements, exact) = subject.former_rank();
-                let issuer = self.issuer.as_ref().map_or(0, |i| i.former_rank().0);
-                (elements.saturating_add(issuer), exact)
-            }
-            None => profile_rank(&self.rule.queue_manager),
-        };
-        (
-            profile_rank(&self.rule.profile),
-            self.identity_rank(),
-            names,
-            self.address.as_ref().map(AddressPattern::former_rank),
-        )
     }
 }

@@ -4,8 +4,6 @@
 
 use core::cmp::Ordering;
 
-use ferrymq_objects::AuthorityProfile;
-
 use crate::rights::Grant;
 
 /// The most specific of one user's or group's records that can open `name`.
@@ -45,20 +43,7 @@ pub(crate) fn specificity(one: &str, other: &str) -> Ordering {
     ranks(one).chain([END]).cmp(ranks(other).chain([END]))
 }
 
-/// Orders profiles by precedence: where both can open a name, the greater one decides.
-#[must_use]
-pub fn compare_profiles(one: &AuthorityProfile, other: &AuthorityProfile) -> Ordering {
-    (other.is_generic().cmp(&one.is_generic()))
-        .then_with(|| specificity(one.as_str(), other.as_str()))
-        .then_with(|| one.cmp(other))
-}
-
-/// The order in earlier releases, in which `ORDERS*` beat `ORDERS`.
-pub(crate) fn former_specificity(one: &str, other: &str) -> Ordering {
-    ranks(one).cmp(ranks(other))
-}
-
-fn ranks(profile: &str) -> impl Iterator<Item = u8> {
+pub(crate) fn ranks(profile: &str) -> impl Iterator<Item = u8> {
     let mut rest = profile.bytes().peekable();
     core::iter::from_fn(move || {
         Some(match rest.next()? {

@@ -3,9 +3,7 @@
 use core::fmt;
 
 use ferrymq_objects::{Queue, QueueManager, ReceiverChannel, RequesterChannel, SenderChannel};
-use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
-
-use crate::undelivered::DeadLetterQueue;
+use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName};
 
 /// The port of a connection name that names none.
 pub const DEFAULT_PORT: u16 = 1414;
@@ -59,15 +57,13 @@ fn parse_address(part: &str) -> Option<Address> {
 /// The `DEADQ` of a queue manager.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum DeadLetterSetting {
-    /// Blank.
+    /// Blank, or the name of an alias or model queue, which a channel cannot use.
     #[default]
     Blank,
     /// Names this queue, local or not defined.
     Queue(QueueName),
     /// Names a queue of another queue manager.
     Elsewhere(QueueName),
-    /// Names an object that is no queue: it cannot be used.
-    NoQueue(QueueName),
 }
 
 impl DeadLetterSetting {
@@ -80,7 +76,7 @@ impl DeadLetterSetting {
         match qmgr.queues.get(name) {
             None | Some(Queue::Local(_)) => Self::Queue(name.clone()),
             Some(Queue::Remote(_)) => Self::Elsewhere(name.clone()),
-            Some(Queue::Alias(_) | Queue::Model(_)) => Self::NoQueue(name.clone()),
+            Some(Queue::Alias(_) | Queue::Model(_)) => Self::Blank,
         }
     }
 
@@ -89,17 +85,7 @@ impl DeadLetterSetting {
     pub const fn queue(&self) -> Option<&QueueName> {
         match self {
             Self::Queue(name) | Self::Elsewhere(name) => Some(name),
-            Self::Blank | Self::NoQueue(_) => None,
-        }
-    }
-
-    /// What is known before it is tried.
-    #[must_use]
-    pub const fn untried(&self) -> DeadLetterQueue {
-        match self {
-            Self::Blank => DeadLetterQueue::Blank,
-            Self::Queue(_) | Self::Elsewhere(_) => DeadLetterQueue::Untried,
-            Self::NoQueue(_) => DeadLetterQueue::Failed(ReasonCode::OBJECT_TYPE_ERROR),
+            Self::Blank => None,
         }
     }
 }

@@ -19,6 +19,10 @@ pub struct ChannelFault {
 
 impl ChannelFault {
     /// `None` for an event that does not hold a channel, or only follows from one that does.
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "most events have no reason code"
+    )]
     pub(crate) fn of(event: &Event) -> Option<Self> {
         let (reason, message_id) = match event {
             Event::NotConsumed { message_id, reason }
@@ -27,33 +31,9 @@ impl ChannelFault {
             Event::SequenceError { .. } => (Some(ReasonCode::CHANNEL_SEQUENCE_ERROR), None),
             Event::TransmissionQueueInhibited => (Some(ReasonCode::GET_INHIBITED), None),
             Event::PartnerDidNotAuthorise => (Some(ReasonCode::NOT_AUTHORIZED), None),
-            Event::HostNotAvailable { .. }
-            | Event::InvalidData { .. }
-            | Event::PartnerSilent { .. }
-            | Event::ConnectionClosed { .. }
-            | Event::NegotiationFailed { .. }
-            | Event::BatchNotAccepted { .. }
-            | Event::NotDefinedRemotely
-            | Event::PartnerClosed { .. }
-            | Event::WrongRemoteType
-            | Event::RemoteNotAvailable { .. }
-            | Event::WrongQueueManager { .. } => (None, None),
-            Event::Starting
-            | Event::Ended
-            | Event::InUse
-            | Event::CannotSend { .. }
-            | Event::UserRequestedClosure
-            | Event::NotEnabled
-            | Event::DeadLettered { .. }
-            | Event::DisconnectIntervalExpired
-            | Event::Discarded { .. }
-            | Event::ReportDropped { .. }
-            | Event::FastLost { .. }
-            | Event::RetriesUsedUp
-            | Event::WaitsForRequester
-            | Event::Retrying { .. } => return None,
+            _ => (None, None),
         };
-        Some(Self {
+        event.can_hold().then(|| Self {
             event: event.clone(),
             reason,
             message_id,

@@ -36,7 +36,7 @@ pub enum SenderFrame {
     /// The batch is complete: commit it and confirm.
     BatchEnd(BatchEnd),
     /// A message outside any batch.
-    Fast(Box<FastMessage>),
+    Fast(Box<RoutedMessage>),
     /// The message that was refused is settled here.
     Withdraw(Withdraw),
     /// Is anybody there.
@@ -49,18 +49,24 @@ pub enum SenderFrame {
 }
 
 impl SenderFrame {
-    /// Bytes of the message's data, if it is one.
+    /// The message that it carries.
     #[must_use]
-    pub fn data_length(&self) -> usize {
+    pub fn routed(&self) -> Option<&RoutedMessage> {
         match self {
-            Self::Message(m) => m.message.data_length(),
-            Self::Fast(m) => m.message.data_length(),
+            Self::Message(message) => Some(&message.routed),
+            Self::Fast(routed) => Some(routed),
             Self::Bind(_)
             | Self::BatchEnd(_)
             | Self::Withdraw(_)
             | Self::Heartbeat { .. }
-            | Self::Close(_) => 0,
+            | Self::Close(_) => None,
         }
+    }
+
+    /// Bytes of the message's data, if it is one.
+    #[must_use]
+    pub fn data_length(&self) -> usize {
+        self.routed().map_or(0, |it| it.message.data_length())
     }
 }
 
@@ -121,6 +127,19 @@ pub struct Bind {
     pub message_compression: Vec<MessageCompression>,
     /// The sender's release, as [`PRODUCT_VERSION`]; 0 is not known.
     pub product_version: u32,
+    /// `None` from release 0.2.0, which keeps no count.
+    pub fast_count: Option<FastCount>,
+}
+
+/// A sender's running count of the fast messages that its partner has received.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FastCount {
+    /// Identifies the count. A sender begins a new one when its queue manager starts, unless it has saved the count.
+    pub id: u64,
+    /// The number of messages.
+    pub received: u64,
+    /// The binds that the sender has seen accepted. A receiver keeps the value at which it began to count.
+    pub binds: u64,
 }
 
 /// What both ends use from now on, and what the receiver has.
@@ -148,6 +167,10 @@ pub struct BindAccepted {
     pub message_compression: MessageCompression,
     /// The receiver's release, as [`PRODUCT_VERSION`]; 0 is not known.
     pub product_version: u32,
+    /// The receiver's value of the sender's [`FastCount`], if it keeps one.
+    pub fast_received: Option<u64>,
+    /// Whether that value includes every message of the sender's previous connection.
+    pub is_fast_count_complete: bool,
 }
 
 /// A message of a batch.
@@ -157,17 +180,13 @@ pub struct BatchMessage {
     pub batch: UnitOfWorkId,
     /// Rises by one within a generation.
     pub number: u64,
-    /// `RemoteQName`: as the transmission header says; not a checked name.
-    pub remote_queue: String,
-    /// `RemoteQMgrName`; empty is the receiver's.
-    pub remote_queue_manager: String,
-    /// The message without its transmission header.
-    pub message: Message,
+    /// The message and its destination.
+    pub routed: RoutedMessage,
 }
 
-/// A fast non-persistent message: in no batch, without a number.
+/// A message and its destination. A fast non-persistent one travels like this: in no batch, without a number.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FastMessage {
+pub struct RoutedMessage {
     /// `RemoteQName`: as the transmission header says; not a checked name.
     pub remote_queue: String,
     /// `RemoteQMgrName`; empty is the receiver's.
@@ -221,9 +240,35 @@ pub struct Close {
     pub reason: CloseReason,
     /// For the operator; never says more than the partner may know.
     pub text: String,
+    /// With a sequence error: the number of the last message that the receiver committed.
+    pub last_committed: Option<u64>,
+    /// With a refused batch. It promises that no unconfirmed batch is committed, now or later.
+    pub refusal: Option<BatchRefusal>,
 }
 
-/// A receiver that fails to commit a batch with 2024 sends no [`crate::BatchRefusal`]. The sender recognises this text instead.
+/// Why a receiver backed a batch out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BatchRefusal {
+    /// Decides the sender's next step.
+    pub cause: RefusalCause,
+    /// The number of the message at which the batch failed.
+    pub number: u64,
+    /// The reason code of the receiving queue manager.
+    pub reason: ReasonCode,
+}
+
+/// The kinds of [`BatchRefusal`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RefusalCause {
+    /// The queue manager cannot accept messages now. The sender retries later.
+    QueueManager,
+    /// Only the messages before this one fit a unit of work. The sender makes smaller batches.
+    TooLarge,
+    /// The receiver can neither deliver the message nor finish disposing of it. The sender tries its dead-letter queue.
+    Undeliverable,
+}
+
+/// A receiver that fails to commit a batch with 2024 sends no [`BatchRefusal`]. The sender recognises this text instead.
 pub(crate) const BATCH_TOO_LARGE: &str = "the batch is too large for a unit of work here (2024)";
 
 /// Why a conversation ends.
@@ -266,6 +311,8 @@ impl Close {
         Self {
             reason,
             text: text.into(),
+            last_committed: None,
+            refusal: None,
         }
     }
 

@@ -17,7 +17,8 @@ impl Generator {
             .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
                 (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
             });
-        let [high, low] = halves(seed);
+        #[allow(clippy::cast_possible_truncation, reason = "its two halves")]
+        let (high, low) = ((seed >> 64) as u64, seed as u64);
         Self {
             lanes: [high ^ name, low.wrapping_add(name)],
         }
@@ -47,14 +48,6 @@ impl Generator {
             }
         }
     }
-}
-
-#[allow(
-    clippy::cast_possible_truncation,
-    reason = "the two halves of 128 bits"
-)]
-const fn halves(seed: u128) -> [u64; 2] {
-    [(seed >> 64) as u64, seed as u64]
 }
 
 /// An id for a put that may be repeated after a crash: the same put has the same id. FNV-1a, 128 bits.

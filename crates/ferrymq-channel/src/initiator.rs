@@ -284,10 +284,8 @@ impl Initiator {
         let count = self.conversations.entry(channel.clone()).or_default();
         *count = count.saturating_add(1);
         if self.calling(channel).is_some() {
-            effects.push((
-                channel.clone(),
-                InitiatorEffect::Requester(RequesterInput::Begun),
-            ));
+            let begun = InitiatorEffect::Requester(RequesterInput::Begun);
+            effects.push((channel.clone(), begun));
         }
     }
 
@@ -304,10 +302,8 @@ impl Initiator {
         }
         self.conversations.remove(channel);
         if self.calling(channel) == Some(Calling::Yes) {
-            effects.push((
-                channel.clone(),
-                InitiatorEffect::CallAgain(Box::new(status.clone())),
-            ));
+            let call = InitiatorEffect::CallAgain(Box::new(status.clone()));
+            effects.push((channel.clone(), call));
         }
     }
 
@@ -356,10 +352,8 @@ impl Initiator {
     pub fn suspend_requesters(&mut self, effects: &mut Effects) {
         for (channel, end) in &mut self.ends {
             if matches!(end.role, Role::Requester(Calling::Yes)) {
-                effects.push((
-                    channel.clone(),
-                    end.stop(StopMode::Force, StopStatus::Inactive),
-                ));
+                let stop = end.stop(StopMode::Force, StopStatus::Inactive);
+                effects.push((channel.clone(), stop));
                 end.role = Role::Requester(Calling::Suspended);
             }
         }
@@ -378,10 +372,8 @@ impl Initiator {
     pub fn quiesce(&mut self, effects: &mut Effects) {
         self.is_quiescing = true;
         for (channel, mut end) in core::mem::take(&mut self.ends) {
-            effects.push((
-                channel.clone(),
-                end.stop(StopMode::Quiesce, StopStatus::Inactive),
-            ));
+            let stop = end.stop(StopMode::Quiesce, StopStatus::Inactive);
+            effects.push((channel.clone(), stop));
             effects.push((channel, InitiatorEffect::Remove));
         }
     }
@@ -389,8 +381,6 @@ impl Initiator {
 
 fn check_trigger(channel: &ChannelName, effects: &mut Effects) {
     let request = request::CheckChannelTrigger(channel.clone());
-    effects.push((
-        channel.clone(),
-        InitiatorEffect::Tell(Box::new(request.into())),
-    ));
+    let tell = InitiatorEffect::Tell(Box::new(request.into()));
+    effects.push((channel.clone(), tell));
 }

@@ -1,6 +1,6 @@
 //! The two ends of a message channel as state machines: [`SenderMca`] takes messages from a transmission queue and sends them,
 //! [`ReceiverMca`] puts them where they are going. Batches, numbers, in doubt, retry, and what becomes of a message that
-//! cannot be delivered ([`undelivered`]). [`RequesterMca`] is the receiving end that calls, so that a sender begins.
+//! cannot be delivered (`undelivered.rs`). [`RequesterMca`] is the receiving end that calls, so that a sender begins.
 //! [`Initiator`] decides when senders and requesters start.
 //!
 //! An MCA is an application of its queue manager: what it wants done is a [`ferrymq_engine::Request`], what comes back a
@@ -17,21 +17,18 @@
 )]
 
 mod config;
-mod details;
 mod event;
 mod fault;
 mod frame;
 mod generator;
 mod initiator;
 mod mca;
-mod reason_class;
 mod receiver;
-pub mod report;
+mod report;
 mod requester;
 mod sender;
 mod sequence;
-mod status;
-pub mod undelivered;
+mod undelivered;
 
 #[cfg(test)]
 mod tests;
@@ -40,17 +37,20 @@ pub use config::{
     Address, CallAnswer, ConnectionNameError, DEFAULT_PORT, DeadLetterSetting, ReceiverConfig,
     RequesterConfig, SenderConfig, parse_connection_name,
 };
-pub use details::{BatchRefusal, FastCount, ReceiverDetails, RefusalCause};
-pub use event::{DeadLetterLocation, Event, Severity};
+pub use event::{Event, Severity};
 pub use fault::ChannelFault;
+pub use ferrymq_objects::status::{
+    Averages, ChannelState, ChannelStatus, Counters, Measures, StopMode, StopStatus,
+    UndeliveredAction, shown_number,
+};
 pub use frame::{
-    BatchConfirmed, BatchEnd, BatchMessage, Bind, BindAccepted, Close, CloseReason, FastMessage,
-    MessageRefused, PRODUCT_VERSION, PROTOCOL_VERSION, ReceiverFrame, SenderFrame, Withdraw,
+    BatchConfirmed, BatchEnd, BatchMessage, BatchRefusal, Bind, BindAccepted, Close, CloseReason,
+    FastCount, MessageRefused, PRODUCT_VERSION, PROTOCOL_VERSION, ReceiverFrame, RefusalCause,
+    RoutedMessage, SenderFrame, Withdraw,
 };
 pub use initiator::{Initiator, InitiatorEffect};
-pub use mca::{Answer, AskId, ChannelState, StopMode, StopStatus, silence_limit};
+pub use mca::{Answer, AskId, silence_limit};
 pub use receiver::{ReceiverEffect, ReceiverInput, ReceiverMca, ReceiverTimer};
 pub use requester::{RequesterEffect, RequesterInput, RequesterMca};
 pub use sender::{Caller, SenderEffect, SenderInput, SenderMca, SenderTimer};
 pub use sequence::predict_sequence_error;
-pub use status::{Averages, ChannelStatus, Counters, Measures, UndeliveredAction, shown_number};

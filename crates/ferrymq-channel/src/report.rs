@@ -1,4 +1,4 @@
-//! Exception reports and dead letters as puts: pure, the MCA asks for them.
+//! Builds exception reports and dead letters.
 
 use ferrymq_engine::{ObjectName, Put, report_about};
 use ferrymq_types::{
@@ -6,11 +6,10 @@ use ferrymq_types::{
     UnitOfWorkId,
 };
 
-/// The exception report about a message, without where it goes. `None` if none is asked for.
-///
-/// Feedback is the reason code; all else is as in [`report_about`].
-#[must_use]
-pub fn exception_report(
+use crate::RoutedMessage;
+
+/// The exception report about a message, with the reason code as its feedback. `None` if none is asked for.
+pub(crate) fn exception_report(
     original: &Message,
     reason: ReasonCode,
     channel: &ChannelName,
@@ -21,35 +20,34 @@ pub fn exception_report(
 }
 
 /// The put that passes a message on as it is, in a unit of work if given.
-#[must_use]
-pub fn pass_on(message: &Message, name: ObjectName, syncpoint: Option<UnitOfWorkId>) -> Put {
+pub(crate) fn pass_on(message: &Message, name: ObjectName, syncpoint: Option<UnitOfWorkId>) -> Put {
     Put {
         syncpoint,
         ..Put::passing_on(message, name)
     }
 }
 
+/// The put that delivers a received message. Fails if its destination is no name.
+pub(crate) fn delivery(
+    routed: &RoutedMessage,
+    syncpoint: Option<UnitOfWorkId>,
+) -> Result<Put, ReasonCode> {
+    let name = destination(&routed.remote_queue, &routed.remote_queue_manager)?;
+    Ok(pass_on(&routed.message, name, syncpoint))
+}
+
 /// The put of a message on the dead-letter queue of this queue manager, with the header that says why and where it was going.
-#[must_use]
-#[allow(
-    clippy::too_many_arguments,
-    reason = "what a dead-letter header says, and where it goes"
-)]
-pub fn dead_letter(
+pub(crate) fn dead_letter(
     message: &Message,
     dead_letter_queue: &QueueName,
     reason: ReasonCode,
-    destination_queue: &str,
-    destination_queue_manager: &str,
+    (destination_queue, destination_queue_manager): (&str, &str),
     channel: &ChannelName,
     now: Timestamp,
     syncpoint: Option<UnitOfWorkId>,
 ) -> Put {
-    let mut put = pass_on(
-        message,
-        ObjectName::local(dead_letter_queue.clone()),
-        syncpoint,
-    );
+    let name = ObjectName::local(dead_letter_queue.clone());
+    let mut put = pass_on(message, name, syncpoint);
     // Its way ends here. Whoever sends it on begins another one.
     put.descriptor.channel_hops = 0;
     (put.descriptor.properties).take_internal(InternalProperty::NamedDestination);
@@ -70,9 +68,6 @@ pub fn dead_letter(
 }
 
 /// Where a message is going, from the text of its headers: the queue manager's name may be padded with blanks.
-///
-/// # Errors
-/// As [`ObjectName::parse`].
-pub fn destination(queue: &str, queue_manager: &str) -> Result<ObjectName, ReasonCode> {
+pub(crate) fn destination(queue: &str, queue_manager: &str) -> Result<ObjectName, ReasonCode> {
     ObjectName::parse(queue, queue_manager.trim_end_matches(' '))
 }

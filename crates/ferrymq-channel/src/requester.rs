@@ -12,7 +12,7 @@ use ferrymq_types::Timestamp;
 
 use crate::{
     Address, ChannelState, ChannelStatus, Close, CloseReason, Event, ReceiverMca, RequesterConfig,
-    Severity, StopStatus,
+    StopStatus,
 };
 
 /// How long a sender has to call back.
@@ -143,8 +143,7 @@ impl RequesterMca {
             RequesterInput::DefinitionChanged(config) => self.config = *config,
             RequesterInput::CallFailed { text, refused } => {
                 if refused {
-                    let event = Event::NegotiationFailed { text: text.clone() };
-                    self.report(event, effects);
+                    self.report(Event::NegotiationFailed(text.clone()), effects);
                 }
                 self.call_failed(now, &text, effects);
             }
@@ -157,7 +156,7 @@ impl RequesterMca {
             RequesterInput::TimerFired => {
                 if self.state == ChannelState::Requesting {
                     let text = "the sender did not call back".into();
-                    self.report(Event::RemoteNotAvailable { text }, effects);
+                    self.report(Event::RemoteNotAvailable(text), effects);
                     self.retry_later(now, effects);
                 } else if self.state == ChannelState::Retrying {
                     self.begin_try(now, effects);
@@ -205,7 +204,7 @@ impl RequesterMca {
             }
             None => {
                 let text = self.errors.join("; ");
-                self.report(Event::HostNotAvailable { text }, effects);
+                self.report(Event::HostNotAvailable(text), effects);
                 self.retry_later(now, effects);
             }
         }
@@ -263,8 +262,8 @@ impl RequesterMca {
     }
 
     fn report(&mut self, event: Event, effects: &mut Effects) {
-        if event.severity() != Severity::Information {
-            self.last_error = format!("{}: {event}", event.id());
+        if let Some(text) = event.as_last_error() {
+            self.last_error = text;
         }
         effects.push(RequesterEffect::Report(event));
     }

@@ -10,7 +10,6 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel as GrpcChannel;
 use tonic::{Code, Request, Response, Status};
 
-use ferrymq_proto::admin_v1::plans_client::PlansClient;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
@@ -187,6 +186,7 @@ macro_rules! call {
         Box::pin($client.answer(service.$method(request))).await
     }};
 }
+
 pub(crate) use call;
 
 /// A connection to a queue manager. Clones share it.
@@ -297,10 +297,6 @@ impl Client {
 
     pub(crate) fn messaging(&self) -> MessagingClient<Service> {
         MessagingClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
-    }
-
-    pub(crate) fn plans(&self) -> PlansClient<Service> {
-        PlansClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn deadline(&self) -> Option<Deadline> {

@@ -1,6 +1,6 @@
 //! Why a call of the client failed.
 
-use std::error::Error;
+use std::error::Error as _;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -130,19 +130,7 @@ impl ClientError {
                 Code::Cancelled | Code::Unknown | Code::Unavailable => {
                     return Self::Broken(innermost_cause(status));
                 }
-                Code::Ok
-                | Code::InvalidArgument
-                | Code::NotFound
-                | Code::AlreadyExists
-                | Code::PermissionDenied
-                | Code::ResourceExhausted
-                | Code::FailedPrecondition
-                | Code::Aborted
-                | Code::OutOfRange
-                | Code::Unimplemented
-                | Code::Internal
-                | Code::DataLoss
-                | Code::Unauthenticated => {}
+                _ => {}
             }
         }
         Self::Refused(error)

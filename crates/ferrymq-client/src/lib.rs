@@ -27,12 +27,10 @@ mod connector;
 mod credentials;
 mod error;
 mod messaging;
-mod plans;
+
 mod platform;
 mod session;
 mod stream;
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Requests and responses, as they travel.
 pub use ferrymq_proto::v1 as wire;
@@ -59,14 +57,9 @@ pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
 pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
 pub use ferrymq_types::ReasonCode;
-pub use plans::PlanReport;
+
 pub use session::{
-    Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,
-    Session, Subscription, reply_to,
+    Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Session,
+    Subscription, reply_to,
 };
 pub use stream::Responses;
-
-/// Locks a mutex whose value stays valid if a holder panics.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

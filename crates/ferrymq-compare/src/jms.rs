@@ -9,9 +9,9 @@ use ferrymq_launcher::Process;
 use crate::Result;
 use crate::measure::settle;
 use crate::plan::{Clients, Name, Options, Part, Workload};
-use crate::results::{Cell, Figure, Figures, Results};
+use crate::results::{Cell, Figures, Results};
 use crate::servers::{JmsServer, Site};
-use crate::system::{Usage, machine_cpu_seconds};
+use crate::system::CpuTimes;
 
 /// The length of a warm-up, in runs. A JVM needs far longer than the other servers to compile its code.
 const WARM_UP: u32 = 18;
@@ -64,31 +64,18 @@ impl Program {
             JmsLoad::Pairs { pairs, per_commit } => format!("{pairs} true {per_commit}"),
         };
         let (processes, own) = (server.processes(), self.process.id());
-        let cpu_seconds = || -> Result<[f64; 3]> {
-            let broker = Usage::of(&processes)?.cpu_seconds;
-            let client = ferrymq_launcher::cpu_seconds(own);
-            Ok([broker, client, machine_cpu_seconds()?])
-        };
         let (target, milliseconds) = (server.url_and_queue_prefix(), time.as_millis());
         self.ask(&format!("{target} {clients} {milliseconds}"))?;
         // Their errors wait until the program has ended its run.
-        let before = cpu_seconds();
+        let before = CpuTimes::now(&processes, own);
         let answer = self.ask("")?;
-        let after = cpu_seconds();
+        let after = CpuTimes::now(&processes, own);
         self.ask("")?;
         let (before, after) = (before?, after?);
         settle(&[&processes[..], &[own]].concat())?;
 
         let (messages, seconds) = answer.trim().split_once(' ').unwrap_or_default();
-        let (messages, seconds) = (messages.parse::<f64>()?, seconds.parse::<f64>()?);
-        let [broker, client, machine] = [0, 1, 2].map(|index| after[index] - before[index]);
-        let others = (machine - broker - client).max(0.0);
-        Ok(Figures::from([
-            (Figure::Rate, messages / seconds),
-            (Figure::ServerUs, broker * 1e6 / messages),
-            (Figure::ClientUs, client * 1e6 / messages),
-            (Figure::OtherCores, others / seconds),
-        ]))
+        Ok(after.figures(before, messages.parse()?, seconds.parse()?))
     }
 
     fn warm_up(&mut self, server: &JmsServer, options: &Options) -> Result<()> {

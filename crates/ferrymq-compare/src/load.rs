@@ -5,8 +5,11 @@ use std::sync::{Barrier, LazyLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::{float, in_parallel};
+
 use crate::clients::{Broker, Consumer, Producer, Queue};
-use crate::system::{Usage, float, machine_cpu_seconds};
+use crate::results::{Figure, Figures};
+use crate::system::CpuTimes;
 use crate::{PATIENCE, Result};
 
 pub(crate) const MESSAGE_BYTES: usize = 1024;
@@ -33,17 +36,6 @@ pub(crate) enum Load {
 pub(crate) struct Limit {
     pub(crate) time: Duration,
     pub(crate) messages: usize,
-}
-
-/// The outcome of one run.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Measurement {
-    /// Messages or round trips a second.
-    pub(crate) rate: f64,
-    pub(crate) server_us: f64,
-    pub(crate) client_us: f64,
-    /// Cores that were busy with neither the server nor the clients.
-    pub(crate) other_cores: f64,
 }
 
 impl Load {
@@ -92,7 +84,7 @@ impl Load {
         processes: &[u32],
         queues: &[Queue],
         limit: Limit,
-    ) -> Result<Measurement> {
+    ) -> Result<Figures> {
         let flows: Vec<Flow> = queues.iter().map(|_| Flow::default()).collect();
         let clients_done = AtomicUsize::new(0);
         let mut tasks: Vec<Task<'_>> = Vec::new();
@@ -198,33 +190,22 @@ impl Run {
     }
 }
 
-fn run_together(processes: &[u32], limit: Limit, tasks: Vec<Task<'_>>) -> Result<Measurement> {
+fn run_together(processes: &[u32], limit: Limit, tasks: Vec<Task<'_>>) -> Result<Figures> {
     LazyLock::force(&POOL);
-    let cpu_seconds = || -> Result<[f64; 3]> {
-        let server = Usage::of(processes)?.cpu_seconds;
-        let client = ferrymq_launcher::cpu_seconds(std::process::id());
-        Ok([server, client, machine_cpu_seconds()?])
-    };
-    let before = cpu_seconds()?;
-    let barrier = &Barrier::new(tasks.len());
+    let before = CpuTimes::now(processes, std::process::id())?;
+    let barrier = Barrier::new(tasks.len());
     let run = &Run {
         start: Instant::now(),
         limit,
         failed: AtomicBool::new(false),
     };
-    let outcomes: Vec<_> = thread::scope(|scope| {
-        let start = |task: Task<'_>| {
-            barrier.wait();
-            task(run).inspect_err(|_| run.failed.store(true, SeqCst))
-        };
-        let threads = tasks.into_iter().map(|t| scope.spawn(move || start(t)));
-        let threads: Vec<_> = threads.collect();
-        let joined = threads.into_iter().map(thread::ScopedJoinHandle::join);
-        joined.collect()
+    let outcomes = in_parallel(tasks, |task| {
+        barrier.wait();
+        task(run).inspect_err(|_| run.failed.store(true, SeqCst))
     });
     let (mut messages, mut end) = (0, run.start);
     for outcome in outcomes {
-        if let Some(done) = outcome.map_err(|_| "a client thread panicked")?? {
+        if let Some(done) = outcome? {
             messages += done.messages;
             end = end.max(done.at);
         }
@@ -232,14 +213,14 @@ fn run_together(processes: &[u32], limit: Limit, tasks: Vec<Task<'_>>) -> Result
     if messages == 0 {
         return Err("no message passed; raise --seconds".into());
     }
-    let after = cpu_seconds()?;
-    let [server, client, machine] = [0, 1, 2].map(|index| after[index] - before[index]);
-    Ok(Measurement {
-        rate: float(messages) / (end - run.start).as_secs_f64(),
-        server_us: server * 1e6 / float(messages),
-        client_us: client * 1e6 / float(messages),
-        other_cores: (machine - server - client).max(0.0) / run.start.elapsed().as_secs_f64(),
-    })
+    let after = CpuTimes::now(processes, std::process::id())?;
+    let mut figures = after.figures(before, float(messages), run.start.elapsed().as_secs_f64());
+    // The rate ends with the last message, before the clients have finished.
+    figures.insert(
+        Figure::Rate,
+        float(messages) / (end - run.start).as_secs_f64(),
+    );
+    Ok(figures)
 }
 
 fn put(

@@ -1,17 +1,16 @@
 //! The procedure of each part: start the servers, warm them up, and let them take turns.
 
-use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::{MIB, Node, disk_bytes, float, in_parallel, retry};
+
 use crate::clients::{Broker as _, Queue};
-use crate::load::{self, Limit, Load, MESSAGE_BYTES, Measurement};
+use crate::load::{self, Limit, Load, MESSAGE_BYTES};
 use crate::plan::{Clients, Name, Options, Part, Workload};
 use crate::results::{Cell, Figure, Figures, Results};
-use crate::servers::{Node, Server, Site};
-use crate::system::{Usage, float, retry, wait_until_quiet};
+use crate::servers::{Server, Site, client};
+use crate::system::{Usage, wait_until_quiet};
 use crate::{PATIENCE, Result, jms};
-
-const MIB: f64 = 1024.0 * 1024.0;
 
 /// Bounds the memory and disk that a run fills.
 const MESSAGES_MAX: usize = 600_000;
@@ -42,12 +41,14 @@ pub(crate) fn part(site: &Site, options: &Options, part: Part, results: &mut Res
                 if has_enough || results.has_failed(&cell) {
                     continue;
                 }
-                let outcome = Node::start(site, name, "QM1").and_then(|mut node| {
+                let outcome = site.node(name).and_then(|mut node| {
                     let figures = match part {
                         Part::Deep => deep(&mut node, *depth, depths.iter().all(|d| d <= depth)),
                         _ => purge(&node, *depth, options.length),
                     }?;
-                    node.delete().map(|()| figures)
+                    node.kill();
+                    std::fs::remove_dir_all(node.server.directory())?;
+                    Ok(figures)
                 });
                 results.record(cell, outcome);
             }
@@ -69,17 +70,9 @@ fn rates(site: &Site, options: &Options, part: Part, results: &mut Results) {
     let mut names = options.servers(part);
     names.reverse();
     println!("{}: starting and warming up", part.title());
-    let started: Vec<_> = thread::scope(|scope| {
-        let start = |name: &Name| {
-            let name = *name;
-            scope.spawn(move || Server::start(site, part, name))
-        };
-        let threads: Vec<_> = names.iter().map(start).collect();
-        threads.into_iter().map(ScopedJoinHandle::join).collect()
-    });
+    let started = in_parallel(&names, |name| Server::start(site, part, *name));
     let mut servers = Vec::new();
     for (name, server) in names.into_iter().zip(started) {
-        let server = server.unwrap_or_else(|_| Err("its start panicked".into()));
         match server.and_then(|mut s| warm_up(&mut s, options.length).map(|()| s)) {
             Ok(server) => servers.push(server),
             Err(error) => results.record(Cell::new(part, "start", name), Err(error)),
@@ -120,10 +113,10 @@ fn warm_up(server: &mut Server, length: Duration) -> Result<()> {
     settle(&server.processes())
 }
 
-fn turn(server: &mut Server, load: Load, limit: Limit) -> Result<(Measurement, Vec<Queue>)> {
+fn turn(server: &mut Server, load: Load, limit: Limit) -> Result<(Figures, Vec<Queue>)> {
     let queues = load.create_queues(&mut *server.broker)?;
-    let measurement = load.run(&*server.broker, &server.processes(), &queues, limit)?;
-    Ok((measurement, queues))
+    let figures = load.run(&*server.broker, &server.processes(), &queues, limit)?;
+    Ok((figures, queues))
 }
 
 /// Keeps a server's background work out of the next turn, within reason.
@@ -165,16 +158,11 @@ fn round(
             settle(&server.processes())?;
             Ok((measured, queues))
         });
-        let figures = outcome.map(|(measured, queues)| {
+        let figures = outcome.map(|(figures, queues)| {
             if leaves_backlog {
                 backlogs.push((cell.clone(), server, queues));
             }
-            Figures::from([
-                (Figure::Rate, measured.rate),
-                (Figure::ServerUs, measured.server_us),
-                (Figure::ClientUs, measured.client_us),
-                (Figure::OtherCores, measured.other_cores),
-            ])
+            figures
         });
         results.record(cell, figures);
     }
@@ -195,8 +183,8 @@ fn round(
 }
 
 /// Fills a new queue of a new node, and waits for the checkpoint that may be running.
-fn fill(node: &Node, messages: usize) -> Result<(Measurement, Vec<Queue>)> {
-    let (load, mut client, processes) = (Load::put(8, 256), node.client(), [node.process().id()]);
+fn fill(node: &Node, messages: usize) -> Result<(Figures, Vec<Queue>)> {
+    let (load, mut client, processes) = (Load::put(8, 256), client(node)?, [node.process().id()]);
     let queues = load.create_queues(&mut client)?;
     settle(&processes)?;
     let time = Duration::MAX;
@@ -208,21 +196,21 @@ fn fill(node: &Node, messages: usize) -> Result<(Measurement, Vec<Queue>)> {
 /// Fills a queue, kills the node, restarts it and drains the queue.
 fn deep(node: &mut Node, depth: usize, with_clean_up: bool) -> Result<Figures> {
     let (filled, queues) = fill(node, depth)?;
+    let memory = node.process().resident_bytes()?;
     let mut figures = Figures::from([
-        (Figure::FillRate, filled.rate),
-        (Figure::FillServerUs, filled.server_us),
-        (
-            Figure::FullMemoryMib,
-            node.process().resident_bytes()? / MIB,
-        ),
-        (Figure::DiskGib, node.disk_bytes()? / MIB / 1024.0),
+        (Figure::FillRate, filled[&Figure::Rate]),
+        (Figure::FillServerUs, filled[&Figure::ServerUs]),
+        (Figure::FullMemoryMib, memory / MIB),
+        (Figure::DiskGib, disk_bytes(&node.data()) / MIB / 1024.0),
     ]);
 
     // The first deliveries count towards the restart, so most must be left for the drain.
     let prefetch = u16::try_from((depth / 10).min(1000))?;
-    let killed = node.kill_and_restart()?;
+    node.kill();
+    let killed = Instant::now();
+    node.start()?;
     let (mut consumer, first) = retry(ferrymq_launcher::PATIENCE, || {
-        let mut consumer = node.client().consumer(&queues[0], prefetch)?;
+        let mut consumer = client(node)?.consumer(&queues[0], prefetch)?;
         load::receive(&mut *consumer).map(|count| (consumer, count))
     })?;
     figures.insert(Figure::RestartSeconds, killed.elapsed().as_secs_f64());
@@ -264,15 +252,20 @@ fn deep(node: &mut Node, depth: usize, with_clean_up: bool) -> Result<Figures> {
 /// Runs request/reply with one client just before and just after the purge of another queue.
 fn purge(node: &Node, depth: usize, length: Duration) -> Result<Figures> {
     let (_, backlog) = fill(node, depth)?;
-    let (load, mut client) = (Load::RequestReply { clients: 1 }, node.client());
-    let queues = load.create_queues(&mut client)?;
+    let (load, mut broker) = (Load::RequestReply { clients: 1 }, client(node)?);
+    let queues = load.create_queues(&mut broker)?;
     let rate = |time| -> Result<f64> {
-        let messages = MESSAGES_MAX;
-        let limit = Limit { time, messages };
-        Ok((load.run(&node.client(), &[node.process().id()], &queues, limit)?).rate)
+        let (messages, processes) = (MESSAGES_MAX, [node.process().id()]);
+        let figures = load.run(
+            &client(node)?,
+            &processes,
+            &queues,
+            Limit { time, messages },
+        )?;
+        Ok(figures[&Figure::Rate])
     };
     let before = rate(length)?;
-    client.delete(&backlog)?;
+    broker.delete(&backlog)?;
     // The second period is the one in which the store reclaims the space.
     let (after, later) = (rate(PURGE_PERIOD)?, rate(PURGE_PERIOD)?);
     Ok(Figures::from([

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ferrymq_launcher::median;
 use serde::Serialize;
 
 use crate::plan::{Name, Part};
@@ -122,10 +123,7 @@ pub(crate) struct Series(Vec<f64>);
 
 impl Series {
     pub(crate) fn median(&self) -> Option<f64> {
-        let mut sorted = self.0.clone();
-        sorted.sort_by(f64::total_cmp);
-        let upper = *sorted.get(sorted.len() / 2)?;
-        Some(upper.midpoint(sorted[(sorted.len() - 1) / 2]))
+        (!self.0.is_empty()).then(|| median(self.0.clone()))
     }
 
     /// The lowest and the highest value.
@@ -143,13 +141,6 @@ impl Series {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_median_is_the_middle_value_or_the_mean_of_two() {
-        assert_eq!(Series(vec![]).median(), None);
-        assert_eq!(Series(vec![9.0, 1.0, 2.0]).median(), Some(2.0));
-        assert_eq!(Series(vec![9.0, 1.0, 4.0, 2.0]).median(), Some(3.0));
-    }
 
     #[test]
     fn ratios_are_paired_by_run() {

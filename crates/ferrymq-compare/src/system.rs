@@ -4,26 +4,13 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::cpu_seconds;
+
 use crate::Result;
+use crate::results::{Figure, Figures};
 
 /// Ticks a second of the CPU times in `/proc`.
 const TICKS: f64 = 100.0;
-
-#[allow(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
-pub(crate) fn float(count: usize) -> f64 {
-    count as f64
-}
-
-/// Repeats `attempt` until it succeeds. The pause is short because restarts are timed with it.
-pub(crate) fn retry<T>(patience: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    let start = Instant::now();
-    loop {
-        match attempt() {
-            Err(_) if start.elapsed() < patience => sleep(Duration::from_millis(20)),
-            result => return result,
-        }
-    }
-}
 
 fn read(path: &str) -> Result<String> {
     Ok(fs::read_to_string(path).map_err(|error| format!("read {path}: {error}"))?)
@@ -48,7 +35,7 @@ impl Usage {
                 let value = io.lines().find_map(|line| line.strip_prefix(name));
                 Ok(value.ok_or("no I/O counters in /proc")?.trim().parse()?)
             };
-            usage.cpu_seconds += ferrymq_launcher::cpu_seconds(*process);
+            usage.cpu_seconds += cpu_seconds(*process);
             usage.read_bytes += field("rchar:")?;
             usage.written_bytes += field("wchar:")?;
         }
@@ -65,7 +52,7 @@ impl Usage {
 }
 
 /// The CPU time that the whole machine has used, or lost to its host.
-pub(crate) fn machine_cpu_seconds() -> Result<f64> {
+fn machine_cpu_seconds() -> Result<f64> {
     /// The columns of idle time and of waiting for I/O.
     const IDLE: [usize; 2] = [3, 4];
     let stat = read("/proc/stat")?;
@@ -73,6 +60,29 @@ pub(crate) fn machine_cpu_seconds() -> Result<f64> {
     let busy = columns.filter(|(column, _)| !IDLE.contains(column));
     let ticks = busy.map(|(_, ticks)| Ok(ticks.parse::<f64>()?));
     Ok(ticks.sum::<Result<f64>>()? / TICKS)
+}
+
+/// The CPU seconds of a server, of its client and of the machine so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CpuTimes([f64; 3]);
+
+impl CpuTimes {
+    pub(crate) fn now(server: &[u32], client: u32) -> Result<Self> {
+        let server = Usage::of(server)?.cpu_seconds;
+        Ok(Self([server, cpu_seconds(client), machine_cpu_seconds()?]))
+    }
+
+    /// The figures of a run that began at `before`.
+    pub(crate) fn figures(self, before: Self, messages: f64, seconds: f64) -> Figures {
+        let [server, client, machine] = [0, 1, 2].map(|index| self.0[index] - before.0[index]);
+        let others = (machine - server - client).max(0.0);
+        Figures::from([
+            (Figure::Rate, messages / seconds),
+            (Figure::ServerUs, server * 1e6 / messages),
+            (Figure::ClientUs, client * 1e6 / messages),
+            (Figure::OtherCores, others / seconds),
+        ])
+    }
 }
 
 /// Waits until the processes have done next to nothing for `quiet`. Returns false if that takes longer than `limit`.
@@ -96,12 +106,6 @@ pub(crate) fn wait_until_quiet(
         }
     }
     Ok(true)
-}
-
-/// Whether a child process has exited.
-pub(crate) fn has_exited(process: u32) -> Result<bool> {
-    let stat = read(&format!("/proc/{process}/stat"))?;
-    Ok((stat.rsplit_once(") ")).is_some_and(|(_, fields)| fields.starts_with('Z')))
 }
 
 /// Whether this process, and not another, listens on the port of 127.0.0.1.

@@ -3,47 +3,19 @@
 /// A cause without what changes from message to message: a word with a digit in it (a number, an id, an address) is `#`, and so
 /// are several with only `.`, `:`, `-` or `/` between them. Lower case; blanks in a row are one.
 #[must_use]
-pub fn cause_pattern(cause: &str) -> String {
-    let mut pattern = String::with_capacity(cause.len());
-    let mut rest = cause.trim();
-    while let Some(first) = rest.chars().next() {
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        let length = |part: fn(char) -> bool| rest.find(|c| !part(c)).unwrap_or(rest.len());
-        if is_word(first) {
-            let end = rest.find(|c| !is_word(c)).unwrap_or(rest.len());
-            let (word, behind) = rest.split_at(end);
-            if word.chars().any(char::is_numeric) {
-                number(&mut pattern);
-            } else {
-                pattern.extend(word.chars().flat_map(char::to_lowercase));
-            }
-            rest = behind;
-        } else if first.is_whitespace() {
-            pattern.push(' ');
-            rest = rest.split_at(length(char::is_whitespace)).1;
-        } else {
-            pattern.push(first);
-            rest = rest.split_at(first.len_utf8()).1;
-        }
-    }
-    pattern
-}
-
-/// Adds a `#`, or lets the one before it stand for both.
-fn number(pattern: &mut String) {
-    let before = pattern.trim_end_matches(['.', ':', '-', '/']);
-    if before.ends_with('#') {
-        let length = before.len();
-        pattern.truncate(length);
-    } else {
-        pattern.push('#');
-    }
+fn cause_pattern(cause: &str) -> String {
+    let masked = mask_numbers(cause, "#");
+    let spaced = Vec::from_iter(masked.split_whitespace()).join(" ");
+    spaced.chars().flat_map(char::to_lowercase).collect()
 }
 
 /// The label of a group of causes: one of them, with `<number>` for each part that grouping ignores, as in `HTTP <number>`.
 #[must_use]
 pub fn cause_label(cause: &str) -> String {
-    const MARK: &str = "<number>";
+    mask_numbers(cause, "<number>")
+}
+
+fn mask_numbers(cause: &str, mark: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut label = String::with_capacity(cause.len());
     for part in cause.split_inclusive(|c| !is_word(c)) {
@@ -51,10 +23,10 @@ pub fn cause_label(cause: &str) -> String {
         let before = label.trim_end_matches(['.', ':', '-', '/']);
         if !word.chars().any(char::is_numeric) {
             label.push_str(word);
-        } else if before.ends_with(MARK) {
+        } else if before.ends_with(mark) {
             label.truncate(before.len());
         } else {
-            label.push_str(MARK);
+            label.push_str(mark);
         }
         label.push_str(separator);
     }

@@ -1,6 +1,5 @@
 //! Rules tables of IBM MQ's dead-letter queue handler, `runmqdlq`. Source: IBM MQ, "The DLQ handler rules table".
 
-use core::fmt;
 use core::time::Duration;
 
 use ferrymq_types::{QueueManagerName, QueueName};
@@ -82,21 +81,14 @@ pub enum Target {
 }
 
 /// A table that cannot be read.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {what}")]
 pub struct TableError {
     /// The line, from 1 on.
     pub line: usize,
     /// What is wrong.
     pub what: String,
 }
-
-impl fmt::Display for TableError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.what)
-    }
-}
-
-impl core::error::Error for TableError {}
 
 impl HandlerTable {
     /// Reads a table.

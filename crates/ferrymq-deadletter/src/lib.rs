@@ -17,7 +17,7 @@ mod schedule;
 mod service;
 
 pub use alerts::{Alert, GROWTH_WINDOW, Sample, UNATTENDED_MAX, Watch};
-pub use cause::{cause_hash, cause_label, cause_pattern};
+pub use cause::{cause_hash, cause_label};
 pub use code::Code;
 pub use conditions::{Conditions, Subject, fits};
 pub use handler_table::{

@@ -71,6 +71,7 @@ fn definitions() -> QueueManager {
     let name = orders();
     let queue = Queue::Local(LocalQueue {
         base: QueueBase {
+            redirected: None,
             id: ObjectId::new(1),
             name: name.clone(),
             description: String::new(),

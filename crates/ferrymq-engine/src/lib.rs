@@ -54,7 +54,6 @@ pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
 pub use limits::{CHANNEL_TRIGGER_WAIT, Limits, OUTCOME_KEPT};
 pub use packed::use_tiny_pages;
-pub use queues::defines_queue;
 pub use topics::{
     TEMPORARY_TOPIC_PREFIX, hears_cluster, is_temporary_topic, jms_subscription_name,
     lacks_receiver, spans_cluster,

@@ -197,7 +197,7 @@ pub(crate) const LEAVE_WAIT: Duration = Duration::from_secs(2);
 /// Messages that a queue of a suspended member accepts from each other member at a time.
 pub(crate) const SUSPENDED_ROOM: u32 = 16;
 
-/// How long a consumer may make no progress before a drain counts it as stalled.
+/// How long a drain waits for a consumer that makes no progress, and how old a backlog is before a suspended member shares it.
 pub(crate) const BACKLOG_STALL: Duration = Duration::from_secs(10);
 
 /// How long a get that does not wait counts as a consumer.
@@ -212,11 +212,11 @@ pub(crate) const PAUSED_SEARCH_WAIT: Duration = Duration::from_secs(1);
 /// How long a get may outlast its wait if its client does not expect that.
 pub(crate) const SHORT_HOLD: Duration = Duration::from_millis(500);
 
-/// The shortest time for which a consumer must keep asking to be announced during a backoff.
-pub(crate) const BACKOFF_DELAY: Duration = Duration::from_secs(1);
+/// How long a message stays on a member to which it has returned unread for the first time. It is less than [`PAUSED_SEARCH_WAIT`].
+pub(crate) const FIRST_STAY: Duration = Duration::from_millis(500);
 
-/// Ids and selectors whose last consumer is remembered because it left without a message. Up to twice as many are kept.
-pub(crate) const BACKOFFS_MAX: usize = 1_000;
+/// How long such a message stays at most while a consumer elsewhere wants it without a pause.
+pub(crate) const WANTED_STAY_MAX: Duration = Duration::from_secs(120);
 
 /// How long no get is held for a member that has left an inquiry unanswered.
 pub(crate) const SILENT_MEMBER_PAUSE: Duration = Duration::from_secs(30);

@@ -11,7 +11,7 @@ use crate::{
     guard::{self, Block, Named},
     meta,
     segment::{self, BLOCK, BLOCK_BYTES},
-    shared::{JournalSync, Shared, lock},
+    shared::{JournalSync, Shared},
 };
 
 /// Bytes that are copied at once.
@@ -37,7 +37,7 @@ impl<D: Disk> JournalSync<D> {
     /// # Errors
     /// [`StoreError::Failed`] after a failure that is final.
     pub fn begin_copy(&self) -> Result<JournalCopy<D>, StoreError> {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.check()?;
         state.copies = state.copies.saturating_add(1);
         Ok(JournalCopy {
@@ -50,7 +50,7 @@ impl<D: Disk> JournalSync<D> {
 
 impl<D: Disk> Drop for JournalCopy<D> {
     fn drop(&mut self) {
-        let mut state = lock(&self.shared.state);
+        let mut state = self.shared.state.lock();
         state.copies = state.copies.saturating_sub(1);
     }
 }
@@ -95,12 +95,8 @@ impl<D: Disk> JournalCopy<D> {
     }
 
     fn end(&self) -> Result<End<D::File>, StoreError> {
-        let state = lock(&self.shared.state);
-        let segments = self
-            .shared
-            .segments
-            .read()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
+        let state = self.shared.state.lock();
+        let segments = self.shared.segments.read();
         let mut sources = Vec::with_capacity(state.live.len());
         // One without records was just taken, and may not be open to readers yet.
         for live in state.live.iter().filter(|live| live.end > 0) {
@@ -130,12 +126,12 @@ impl<D: Disk> JournalCopy<D> {
         let to = OsDisk::create(directory)
             .map_err(|e| StoreError::io("create", directory.display(), e))?;
         // What is copied counts as acknowledged: it must not vanish here and be there.
-        self.shared.sync(&mut lock(&self.shared.serial))?;
+        self.shared.sync(&mut self.shared.serial.lock())?;
         for source in &sources {
             self.segment(&to, source, pace)?;
         }
         // If the journal was closed meanwhile, its next owner may have reused the segments.
-        lock(&self.shared.state).check()?;
+        self.shared.state.lock().check()?;
         let block = Block {
             generation: 1,
             guard: ferrymq_store::Guard {

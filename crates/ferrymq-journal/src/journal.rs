@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 
 use ferrymq_store::{
     Appended, LogUsage, Place, Record, RecordLog, Recovered, StoreError, crash_point,
@@ -21,7 +22,7 @@ use crate::{
     record::{HEADER_BYTES, Header, Kind, blocks_bytes},
     reserve,
     segment::{self, BLOCK, BLOCK_BYTES},
-    shared::{JournalRead, JournalSync, Readable, Serial, Shared, State, lock},
+    shared::{JournalRead, JournalSync, Readable, Serial, Shared, State},
 };
 
 /// Bytes of the blocks of one part, at most. Default segments hold sixteen.
@@ -254,10 +255,6 @@ impl<D: Disk> Journal<D> {
         Ok(meta)
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State<D::File>> {
-        lock(&self.shared.state)
-    }
-
     /// Writes one record behind the last. On an error nothing of it counts: its blocks hold no acknowledged bytes and are written
     /// again.
     fn write(&mut self, kind: Kind, span: u64, parts: &[&[u8]]) -> Result<Appended, StoreError> {
@@ -281,7 +278,7 @@ impl<D: Disk> Journal<D> {
             });
         };
         let (epoch, appended, durable) = {
-            let state = lock(&self.shared.state);
+            let state = self.shared.state.lock();
             state.check()?;
             (state.epoch, state.appended, state.durable)
         };
@@ -315,7 +312,7 @@ impl<D: Disk> Journal<D> {
         };
         active.offset = active.offset.saturating_add(bytes);
         self.predecessor = checksum;
-        let mut state = lock(&self.shared.state);
+        let mut state = self.shared.state.lock();
         state.appended = header.last;
         if kind != Kind::Part {
             inspect::close_parts(&mut state.live, header.last);
@@ -377,18 +374,18 @@ impl<D: Disk> Journal<D> {
         crash_point("journal.before_rotate");
         if self.pool.segments_left() == 0 {
             // A copy may have kept what a checkpoint has given up.
-            let checkpoint = self.state().checkpoint;
+            let checkpoint = self.shared.state.lock().checkpoint;
             self.recycle(checkpoint)?;
         }
         // Once its predecessors are recycled, the chain begins in the active segment. If a power cut left it empty and kept records
         // in the next one, recovery would report lost records.
-        let durable = self.state().durable;
+        let durable = self.shared.state.lock().durable;
         if self
             .active
             .as_ref()
             .is_some_and(|a| durable <= a.begins_after)
         {
-            self.shared.sync(&mut lock(&self.shared.serial))?;
+            self.shared.sync(&mut self.shared.serial.lock())?;
         }
         let (number, file) = self.pool.take(bytes)?.ok_or_else(|| self.full())?;
         let named = Named {
@@ -397,7 +394,7 @@ impl<D: Disk> Journal<D> {
         };
         self.next_incarnation = self.next_incarnation.saturating_add(1);
         {
-            let mut state = self.state();
+            let mut state = self.shared.state.lock();
             let last = state.appended;
             let open_parts = state.live.last().is_some_and(|l| l.open_parts);
             state.live.push(Live {
@@ -407,8 +404,8 @@ impl<D: Disk> Journal<D> {
                 open_parts,
             });
         }
-        self.shared.write_guard(&mut lock(&self.shared.serial))?;
-        self.segments().insert(
+        self.shared.write_guard(&mut self.shared.serial.lock())?;
+        self.shared.segments.write().insert(
             number,
             Readable {
                 file: Arc::clone(&file),
@@ -424,13 +421,6 @@ impl<D: Disk> Journal<D> {
         crash_point("journal.after_rotate");
         self.prepare(number);
         Ok(())
-    }
-
-    fn segments(&self) -> std::sync::RwLockWriteGuard<'_, BTreeMap<u32, Readable<D::File>>> {
-        self.shared
-            .segments
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Lets the segment that follows `active` be written while that is in use. The reserve grows with the journal.
@@ -452,11 +442,11 @@ impl<D: Disk> Journal<D> {
     fn trim(&mut self) -> Result<(), StoreError> {
         // Recovery refuses a guard that names a missing file, and may have to use either block (rule U12).
         for _ in 0..2 {
-            self.shared.write_guard(&mut lock(&self.shared.serial))?;
+            self.shared.write_guard(&mut self.shared.serial.lock())?;
         }
         let segments = &self.shared.segments;
         self.pool.trim(&mut |number| {
-            let mut segments = segments.write().unwrap_or_else(PoisonError::into_inner);
+            let mut segments = segments.write();
             segments.remove(&number);
         })
     }
@@ -472,8 +462,10 @@ impl<D: Disk> Drop for Journal<D> {
     fn drop(&mut self) {
         // Handles outlive the lock of the directory: none may write the guard of the journal's next owner.
         {
-            let _serial = lock(&self.shared.serial);
-            self.state()
+            let _serial = self.shared.serial.lock();
+            self.shared
+                .state
+                .lock()
                 .failed
                 .get_or_insert_with(|| "the journal is closed".to_owned());
         }
@@ -496,16 +488,12 @@ impl<D: Disk> RecordLog for Journal<D> {
         after: Position,
         visit: &mut dyn FnMut(Record) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let live = self.state().live.clone();
+        let live = self.shared.state.lock().live.clone();
         for live in live.iter().filter(|l| l.last > after) {
             let number = live.named.segment;
             let path = || self.shared.disk.path(&segment::name(number));
             let file = {
-                let segments = self
-                    .shared
-                    .segments
-                    .read()
-                    .unwrap_or_else(PoisonError::into_inner);
+                let segments = self.shared.segments.read();
                 segments.get(&number).map(|s| Arc::clone(&s.file))
             };
             let bytes: Bytes = file
@@ -553,9 +541,9 @@ impl<D: Disk> RecordLog for Journal<D> {
             });
         }
         // What was read may be in the page cache only.
-        let live = self.state().live.clone();
+        let live = self.shared.state.lock().live.clone();
         let files: Vec<_> = {
-            let segments = self.segments();
+            let segments = self.shared.segments.write();
             live.iter()
                 .filter_map(|l| segments.get(&l.named.segment))
                 .map(|s| Arc::clone(&s.file))
@@ -570,7 +558,7 @@ impl<D: Disk> RecordLog for Journal<D> {
             .sync_directory()
             .map_err(|e| StoreError::io("sync the directory", self.shared.disk.path(""), e))?;
         let epoch = {
-            let mut state = self.state();
+            let mut state = self.shared.state.lock();
             state.durable = state.appended;
             state.epoch = state.epoch.next();
             state.epoch
@@ -590,11 +578,11 @@ impl<D: Disk> RecordLog for Journal<D> {
             }
         }
         {
-            let mut serial = lock(&self.shared.serial);
+            let mut serial = self.shared.serial.lock();
             self.shared.sync(&mut serial)?;
             self.shared.write_guard(&mut serial)?;
         }
-        let checkpoint = self.state().checkpoint;
+        let checkpoint = self.shared.state.lock().checkpoint;
         self.recycle(checkpoint)?;
         self.pool.prepare_small();
         // A crash may have interrupted shrinking.
@@ -616,7 +604,7 @@ impl<D: Disk> RecordLog for Journal<D> {
                 cause: "the journal was not started".to_owned(),
             });
         }
-        self.state().check()?;
+        self.shared.state.lock().check()?;
         self.write(Kind::Data, span.max(1), parts)
     }
 
@@ -626,7 +614,7 @@ impl<D: Disk> RecordLog for Journal<D> {
                 cause: "the journal was not started".to_owned(),
             });
         }
-        self.state().check()?;
+        self.shared.state.lock().check()?;
         Ok(self.write(Kind::Part, 0, parts)?.place)
     }
 
@@ -648,7 +636,7 @@ impl<D: Disk> RecordLog for Journal<D> {
     }
 
     fn last(&self) -> Position {
-        self.state().appended
+        self.shared.state.lock().appended
     }
 
     fn payload_bytes_max(&self) -> u64 {
@@ -670,7 +658,7 @@ impl<D: Disk> RecordLog for Journal<D> {
     fn recycle(&mut self, position: Position) -> Result<(), StoreError> {
         crash_point("journal.before_recycle");
         let recycled: Vec<Live> = {
-            let mut state = self.state();
+            let mut state = self.shared.state.lock();
             state.check()?;
             if position > state.checkpoint {
                 return Err(StoreError::Failed {
@@ -690,7 +678,7 @@ impl<D: Disk> RecordLog for Journal<D> {
             gone
         };
         for live in recycled {
-            let mut segments = self.segments();
+            let mut segments = self.shared.segments.write();
             if let Some(segment) = segments.get_mut(&live.named.segment) {
                 segment.incarnation = None;
                 let file = Arc::clone(&segment.file);
@@ -703,7 +691,7 @@ impl<D: Disk> RecordLog for Journal<D> {
     }
 
     fn usage(&self) -> LogUsage {
-        let full = (self.state().live.len() as u64).saturating_sub(1);
+        let full = (self.shared.state.lock().live.len() as u64).saturating_sub(1);
         let offset = self.active.as_ref().map_or(0, |a| a.offset);
         let bytes = self.shared.segment_bytes;
         LogUsage {
@@ -729,11 +717,11 @@ impl<D: Disk> RecordLog for Journal<D> {
             return Ok(());
         };
         let is_small = self.pool.is_small(active.named.segment);
-        let checkpoint = self.state().checkpoint;
+        let checkpoint = self.shared.state.lock().checkpoint;
         self.recycle(checkpoint)?;
         self.trim()?;
         let is_obsolete = {
-            let state = self.state();
+            let state = self.shared.state.lock();
             state.copies == 0 && state.appended == checkpoint
         };
         if is_obsolete && !is_small {

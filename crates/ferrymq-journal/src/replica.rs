@@ -5,7 +5,6 @@ use ferrymq_types::Epoch;
 
 use crate::guard::{self, Block};
 use crate::meta::{Meta, REPLICA_FORMAT};
-use crate::shared::lock;
 use crate::{Disk, Journal, JournalOptions};
 
 /// Whether an existing journal belongs to a replica.
@@ -56,7 +55,7 @@ impl<D: Disk> Journal<D> {
     /// What the disk says.
     pub fn mark_as_replica(&self) -> Result<(), StoreError> {
         let shared = self.syncer().0;
-        let _serial = lock(&shared.serial);
+        let _serial = shared.serial.lock();
         let meta = Meta {
             format: REPLICA_FORMAT,
             ..Meta::read(&shared.disk, REPLICA_FORMAT)?

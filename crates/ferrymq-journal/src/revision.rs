@@ -3,7 +3,6 @@
 use ferrymq_store::StoreError;
 
 use crate::meta::{self, Meta, REPLICA_FORMAT, REVISION_MAX};
-use crate::shared::lock;
 use crate::{Disk, JournalSync};
 
 impl<D: Disk> JournalSync<D> {
@@ -13,8 +12,8 @@ impl<D: Disk> JournalSync<D> {
     /// [`StoreError::NewerFormat`] for a revision that this release cannot read; [`StoreError::Failed`] if the journal has failed
     /// or is closed; I/O errors, after which the journal stays usable.
     pub fn raise_revision(&self, revision: u32) -> Result<(), StoreError> {
-        let _serial = lock(&self.0.serial);
-        lock(&self.0.state).check()?;
+        let _serial = self.0.serial.lock();
+        self.0.state.lock().check()?;
         raise(&self.0.disk, revision)
     }
 

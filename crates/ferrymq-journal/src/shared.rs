@@ -1,13 +1,14 @@
 //! What the owner of a journal, its syncers and its readers share.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use ferrymq_store::{
-    Guard, LogRead, LogSync, Place, RowCounts, StoreError, crash_point, fault_point,
+    Guard, LogRead, LogSync, Place, RowCounts, StoreError, crash_point, fault_point, with_cause,
 };
 use ferrymq_types::{Epoch, Position};
 
@@ -74,22 +75,11 @@ pub(crate) struct Shared<D: Disk> {
     pub(crate) segments: RwLock<BTreeMap<u32, Readable<D::File>>>,
 }
 
-/// These locks are held for plain assignments only, which cannot be left half-way.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl<D: Disk> Shared<D> {
     /// Marks the journal as failed for good (invariant S2).
     fn fail(&self, error: StoreError) -> StoreError {
-        let mut state = lock(&self.state);
-        state.failed.get_or_insert_with(|| {
-            use std::error::Error as _;
-            match error.source() {
-                Some(source) => format!("{error}: {source}"),
-                None => error.to_string(),
-            }
-        });
+        let mut state = self.state.lock();
+        state.failed.get_or_insert_with(|| with_cause(&error));
         error
     }
 
@@ -98,7 +88,7 @@ impl<D: Disk> Shared<D> {
         serial: &mut MutexGuard<'_, Serial<D::File>>,
     ) -> Result<Position, StoreError> {
         let (target, files) = {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             state.check()?;
             (state.appended, core::mem::take(&mut state.dirty))
         };
@@ -112,11 +102,11 @@ impl<D: Disk> Shared<D> {
                 })?;
             }
             let took = began.elapsed();
-            lock(&self.state).sync_times.record(took);
+            self.state.lock().sync_times.record(took);
             crash_point("journal.after_sync");
         }
         let durable = {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             state.durable = state.durable.max(target);
             state.durable
         };
@@ -132,7 +122,7 @@ impl<D: Disk> Shared<D> {
     ) -> Result<(), StoreError> {
         crash_point("journal.before_guard_write");
         let block = {
-            let state = lock(&self.state);
+            let state = self.state.lock();
             state.check()?;
             Block {
                 generation: serial.generation.saturating_add(1),
@@ -156,7 +146,7 @@ impl<D: Disk> Shared<D> {
 
     pub(crate) fn read(&self, place: &Place) -> Result<Option<Bytes>, StoreError> {
         let current = || {
-            let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
+            let segments = self.segments.read();
             segments
                 .get(&place.segment)
                 .filter(|s| s.incarnation == Some(place.incarnation))
@@ -192,7 +182,7 @@ impl<D: Disk> JournalSync<D> {
     /// How long the syncs of records have taken since the journal was opened.
     #[must_use]
     pub fn sync_times(&self) -> Latencies {
-        lock(&self.0.state).sync_times
+        self.0.state.lock().sync_times
     }
 }
 
@@ -204,21 +194,21 @@ impl<D: Disk> Clone for JournalSync<D> {
 
 impl<D: Disk> LogSync for JournalSync<D> {
     fn sync(&self) -> Result<Position, StoreError> {
-        self.0.sync(&mut lock(&self.0.serial))
+        self.0.sync(&mut self.0.serial.lock())
     }
 
     fn durable(&self) -> Position {
-        lock(&self.0.state).durable
+        self.0.state.lock().durable
     }
 
     fn sync_guard(&self) -> Result<(), StoreError> {
-        self.0.write_guard(&mut lock(&self.0.serial))
+        self.0.write_guard(&mut self.0.serial.lock())
     }
 
     fn checkpoint(&self, position: Position, counts: &RowCounts) -> Result<(), StoreError> {
-        let mut serial = lock(&self.0.serial);
+        let mut serial = self.0.serial.lock();
         {
-            let mut state = lock(&self.0.state);
+            let mut state = self.0.state.lock();
             state.check()?;
             if position > state.durable {
                 return Err(StoreError::Position {

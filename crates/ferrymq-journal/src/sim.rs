@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use ferrymq_store::memory::Random;
+use parking_lot::Mutex;
 
 use crate::{
     disk::{Disk, DiskFile},
@@ -70,7 +71,7 @@ impl SimDisk {
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
-        f(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        f(&mut self.state.lock())
     }
 
     /// The power fails. Of every block that was written and not synced the new or the old content stays, and of every name that

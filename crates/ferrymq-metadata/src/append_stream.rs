@@ -11,22 +11,35 @@ use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use ferrymq_proto::raft_v1 as wire;
-use ferrymq_proto::raft_v1::stream_append_response::Result as Appended;
+use ferrymq_raft::consensus::Window;
+use ferrymq_raft::{entry_to_proto, log_id_to_proto, vote_to_proto};
 
-use crate::consensus::Window;
-use crate::network::{append_to_proto, transfer_time};
 use crate::types::TypeConfig;
 
-type Append = AppendEntriesRequest<TypeConfig>;
+pub(crate) type Append = AppendEntriesRequest<TypeConfig>;
+
+/// How long `bytes` may take on a slow link, at 32 kbit/s. The connection is shared, so its activity says nothing about one call.
+/// Keepalive ends a dead connection sooner.
+pub(crate) const fn transfer_time(bytes: u64) -> Duration {
+    Duration::from_secs(bytes / 4_000)
+}
+
+pub(crate) fn append_to_proto(request: &Append) -> wire::StreamAppendRequest {
+    wire::StreamAppendRequest {
+        vote: Some(vote_to_proto(&request.vote)),
+        previous: request.prev_log_id.as_ref().map(log_id_to_proto),
+        entries: request.entries.iter().map(entry_to_proto).collect(),
+        leader_commit: request.leader_commit.as_ref().map(log_id_to_proto),
+    }
+}
 
 #[derive(Debug)]
 pub(crate) enum Failure {
     Call(Status),
-    TimedOut(Duration),
+    TimedOut,
 }
 
-/// Polls openraft's requests itself instead of giving them to the HTTP/2 task, so that none is made between the check of an answer
-/// and its delivery.
+/// Gives each request a time limit. A stream that waited for ever would keep the leader from purging its log.
 pub(crate) struct AppendStream {
     input: BoxStream<'static, Append>,
     requests: mpsc::UnboundedSender<wire::StreamAppendRequest>,
@@ -53,14 +66,6 @@ impl AppendStream {
         (stream, body)
     }
 
-    /// Queues the whole input, so that a heartbeat travels with the start of its call.
-    pub(crate) async fn send_all(&mut self) {
-        while !self.requests.is_closed() {
-            let request = self.input.next().await;
-            self.send(request);
-        }
-    }
-
     fn send(&mut self, request: Option<Append>) {
         let Some(request) = request else {
             return self.requests.close_channel();
@@ -68,10 +73,8 @@ impl AppendStream {
         if self.window.is_empty() {
             self.since = Instant::now();
         }
-        let last = request.entries.last().map(|entry| entry.log_id);
         let message = append_to_proto(&request);
-        self.window
-            .push(last.or(request.prev_log_id), message.encoded_len());
+        self.window.push(message.encoded_len());
         // The answers show that the call has ended.
         drop(self.requests.unbounded_send(message));
     }
@@ -87,16 +90,13 @@ impl AppendStream {
             tokio::select! {
                 biased;
                 answer = answers.next() => {
-                    let answer = answer?.map_err(Failure::Call);
                     self.since = Instant::now();
-                    let is_success = answer.as_ref().is_ok_and(|it| matches!(it.result, Some(Appended::Matched(_))));
-                    if !is_success || self.window.acknowledge() {
-                        return Some(answer);
-                    }
+                    self.window.acknowledge();
+                    return Some(answer?.map_err(Failure::Call));
                 }
                 request = self.input.next(), if may_send => self.send(request),
                 () = sleep_until(self.since + limit), if !self.window.is_empty() => {
-                    return Some(Err(Failure::TimedOut(limit)));
+                    return Some(Err(Failure::TimedOut));
                 }
             }
         }

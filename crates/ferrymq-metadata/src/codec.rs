@@ -3,6 +3,7 @@
 //! What cannot be read is refused, never guessed: a node that skipped a command would differ from the others.
 
 mod authorities;
+pub(crate) mod plan;
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_proto::storage_v1::definition_row::Definition;
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
-use crate::plan::Plan;
+use plan::Plan;
 
 /// What `DELETE CHANNEL` without a type says as its kind.
 const ANY_CHANNEL: &str = "CHANNEL";
@@ -58,22 +59,28 @@ pub(crate) fn command_to_proto(command: &Command) -> pb::DefinitionProposal {
             attributes,
             like,
             replace,
-        } => Pb::Define(pb::DefineObject {
-            kind: kind.type_word().to_owned(),
-            name: name.clone(),
-            like: like.clone(),
-            replace: *replace,
-            attributes: attributes_to_proto(attributes),
-        }),
+        } => {
+            let mut attributes = attributes.clone();
+            Pb::Define(pb::DefineObject {
+                kind: kind.store(&mut attributes).to_owned(),
+                name: name.clone(),
+                like: like.clone(),
+                replace: *replace,
+                attributes: attributes_to_proto(&attributes),
+            })
+        }
         Action::Alter {
             kind,
             name,
             attributes,
-        } => Pb::Alter(pb::AlterObject {
-            kind: kind.type_word().to_owned(),
-            name: name.clone(),
-            attributes: attributes_to_proto(attributes),
-        }),
+        } => {
+            let mut attributes = attributes.clone();
+            Pb::Alter(pb::AlterObject {
+                kind: kind.store(&mut attributes).to_owned(),
+                name: name.clone(),
+                attributes: attributes_to_proto(&attributes),
+            })
+        }
         Action::SetChannelRule {
             profile,
             rule_type,
@@ -200,18 +207,24 @@ pub(crate) fn proposal_from_proto(
             from: host.from,
             node: host.node,
         },
-        Pb::Define(define) => Action::Define {
-            kind: kind(&define.kind)?,
-            name: define.name,
-            attributes: attributes_from_proto(define.attributes)?,
-            like: define.like,
-            replace: define.replace,
-        },
-        Pb::Alter(alter) => Action::Alter {
-            kind: kind(&alter.kind)?,
-            name: alter.name,
-            attributes: attributes_from_proto(alter.attributes)?,
-        },
+        Pb::Define(define) => {
+            let mut attributes = attributes_from_proto(define.attributes)?;
+            Action::Define {
+                kind: kind(&define.kind, &mut attributes)?,
+                name: define.name,
+                attributes,
+                like: define.like,
+                replace: define.replace,
+            }
+        }
+        Pb::Alter(alter) => {
+            let mut attributes = attributes_from_proto(alter.attributes)?;
+            Action::Alter {
+                kind: kind(&alter.kind, &mut attributes)?,
+                name: alter.name,
+                attributes,
+            }
+        }
         Pb::SetChannelRule(set) => Action::SetChannelRule {
             rule_type: ChannelRuleType::from_type_word(&set.r#type)
                 .ok_or_else(|| value("type", &set.r#type))?,
@@ -225,7 +238,7 @@ pub(crate) fn proposal_from_proto(
             let kind = if delete.kind == ANY_CHANNEL {
                 DeleteKind::Channel
             } else {
-                DeleteKind::Kind(kind(&delete.kind)?)
+                DeleteKind::Kind(kind(&delete.kind, &mut Attributes::new())?)
             };
             let name = delete.name;
             if delete.keep_authorities {
@@ -248,8 +261,8 @@ pub(crate) fn proposal_from_proto(
     }))
 }
 
-fn kind(word: &str) -> Result<ObjectKind, FormatError> {
-    ObjectKind::from_type_word(word).ok_or_else(|| value("kind", word))
+fn kind(word: &str, attributes: &mut Attributes) -> Result<ObjectKind, FormatError> {
+    ObjectKind::from_stored(word, attributes).ok_or_else(|| value("kind", word))
 }
 
 fn queue_manager_name(text: &str) -> Result<QueueManagerName, FormatError> {

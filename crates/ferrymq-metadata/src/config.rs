@@ -10,7 +10,7 @@ use std::time::Duration;
 use tonic::Extensions;
 use tonic::transport::Channel;
 
-use crate::consensus::Timing;
+use ferrymq_raft::consensus::Timing;
 
 /// Longest encoded command, in bytes. A [`Plan`](crate::Plan) has its own limit.
 pub const COMMAND_BYTES_MAX: usize = 64 * 1024;

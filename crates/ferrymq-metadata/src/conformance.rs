@@ -9,11 +9,12 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use ferrymq_store::RecordLog;
 
 use crate::error::OpenError;
-use crate::handle::open_storage;
 use crate::log::{LogStorage, LogThread};
 use crate::state::StateMachine;
+use crate::storage::open_storage;
 use crate::store::StateStore;
-use crate::types::{TypeConfig, with_cause};
+use crate::types::TypeConfig;
+use ferrymq_store::with_cause;
 
 /// An empty record log, an empty row store, an empty directory, and what must live as long as they do.
 #[derive(Debug)]

@@ -12,8 +12,6 @@ use ferrymq_journal::sync_parent;
 
 use crate::error::{OpenError, io_error};
 use crate::files;
-use crate::handle::{Inner, Metadata};
-use crate::types::{Entry, LogId, Vote};
 
 /// Holds the problem, so that a restart does not make the node a voter again.
 const FILE: &str = "diverged";
@@ -54,7 +52,7 @@ impl Divergence {
         removed.map_err(|e| io_error("remove", &self.file, e))
     }
 
-    fn record(&self, problem: &str) {
+    pub(crate) fn record(&self, problem: &str) {
         if self.problem.set(problem.to_owned()).is_err() {
             return;
         }
@@ -70,39 +68,4 @@ fn report(problem: &str) {
         id = "FMQ9514E",
         "this node takes no further part in the cluster's definitions: {problem}"
     );
-}
-
-impl Metadata {
-    /// Whether this node's definitions have contradicted a leader's. Their index then says nothing about their contents.
-    #[must_use]
-    pub fn has_diverged(&self) -> bool {
-        self.inner.divergence.problem.get().is_some()
-    }
-}
-
-impl Inner {
-    /// Checks that Raft may be given a leader's entries, heartbeat or snapshot. `previous` is the entry before `entries`, or the last
-    /// one of a snapshot.
-    pub(crate) fn check_leader(
-        &self,
-        leader: Vote,
-        previous: Option<LogId>,
-        entries: &[Entry],
-    ) -> Result<(), String> {
-        self.check_may_follow()?;
-        let applied = self.metrics().last_applied;
-        let Some(at) = self
-            .log_view
-            .contradiction(leader, previous, entries, applied)
-        else {
-            return Ok(());
-        };
-        let problem = format!(
-            "its definitions contradict the leader's log at entry {}; stop it, move its `metadata` directory aside, \
-             and join it again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/reference/nodes.md)",
-            at.index, self.config.node
-        );
-        self.divergence.record(&problem);
-        Err(problem)
-    }
 }

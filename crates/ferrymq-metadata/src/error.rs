@@ -62,9 +62,6 @@ pub enum OpenError {
 /// The cluster cannot be made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InitializeError {
-    /// The list of members makes no sense.
-    #[error(transparent)]
-    Members(#[from] ConfigError),
     /// A peer is part of a cluster and knows this node with another data directory: it was emptied or replaced (invariant R4).
     #[error(
         "node {peer} is part of this cluster and knows node {node} with another data directory: restore that directory, or rejoin under \
@@ -215,7 +212,7 @@ pub enum JoinError {
     Lost(String),
     /// The directory cannot be written.
     #[error(transparent)]
-    Open(OpenError),
+    Open(#[from] OpenError),
 }
 
 pub(crate) fn io_error(

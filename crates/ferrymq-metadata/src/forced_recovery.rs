@@ -14,15 +14,18 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use ferrymq_proto::raft_v1 as wire;
+use ferrymq_raft::consensus::is_majority;
 use ferrymq_store::RecordLog;
 use ferrymq_types::Timestamp;
 
 use crate::config::{Member, MetadataConfig, PeerNetwork};
 use crate::error::OpenError;
-use crate::handle::{Opened, OpenedStorage};
-use crate::peers::{Peers, REMOVED};
+use crate::peers::{Lane, Peers, REMOVED};
+use crate::storage::{Opened, OpenedStorage};
 use crate::store::StateStore;
-use crate::types::{Entry, LogId, PeerNode, StoredMembership, Vote, log_id_from_proto, with_cause};
+use crate::types::{Entry, PeerNode, StoredMembership};
+use ferrymq_raft::{LogId, Vote, log_id_from_proto};
+use ferrymq_store::with_cause;
 
 /// How long another node may take to answer. Mistaking a slow node for a lost one would discard its definitions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
@@ -219,7 +222,7 @@ async fn ask(
     member: &Member,
 ) -> Result<Result<Answer, String>, ForcedRecoveryError> {
     let call = timeout(ANSWER_TIMEOUT, async {
-        let mut client = peers.client(member).await?;
+        let mut client = peers.client(member, Lane::Shared).await?;
         Ok(client.get_status(wire::GetStatusRequest {}).await)
     });
     let status = match call.await {
@@ -259,17 +262,10 @@ fn check_no_majority(
     }
     let ids = reached.iter().map(|(_, answer)| answer.id);
     let available: BTreeSet<u64> = ids.chain([own]).collect();
-    let is_majority =
-        |voters: &BTreeSet<u64>| voters.intersection(&available).count() > voters.len() / 2;
+    let sets = membership.membership().get_joint_config();
+    let is_their_majority = |voters| is_majority(std::slice::from_ref(voters), &available);
     // This node's membership may be as old as its backup.
-    if membership
-        .membership()
-        .get_joint_config()
-        .iter()
-        .all(is_majority)
-        || reached
-            .iter()
-            .any(|(_, answer)| is_majority(&answer.voters))
+    if is_majority(sets, &available) || reached.iter().any(|(_, it)| is_their_majority(&it.voters))
     {
         let names = reached
             .iter()

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::Message as _;
 
 use ferrymq_proto::storage_v1 as pb;
@@ -20,14 +20,11 @@ use ferrymq_proto::storage_v1 as pb;
 use crate::config::{Member, MetadataConfig};
 use crate::error::{OpenError, io_error};
 use crate::files;
-use crate::raft::Node as _;
-use crate::types::PeerNode;
+use crate::types::{Instance, PeerNode};
+use ferrymq_raft::Node as _;
 
 const VERSION: u32 = 1;
 const FILE: &str = "node.id";
-
-/// What a data directory is known by.
-pub(crate) type Instance = [u8; 16];
 
 /// This node's identity and what it knows of the others'.
 #[derive(Debug)]
@@ -90,7 +87,9 @@ impl Identity {
         let file = config.directory.join(FILE);
         match fs::read(&file) {
             Ok(bytes) => Self::read(config, file, &bytes),
-            Err(e) if e.kind() == io::ErrorKind::NotFound && pristine => Self::create(config, file),
+            Err(e) if e.kind() == io::ErrorKind::NotFound && pristine => {
+                Self::create(config, &file)
+            }
             Err(e) if e.kind() == io::ErrorKind::NotFound => Err(OpenError::IdentityMissing {
                 file: file.display().to_string(),
             }),
@@ -98,28 +97,26 @@ impl Identity {
         }
     }
 
-    fn create(config: &MetadataConfig, file: PathBuf) -> Result<Self, OpenError> {
-        let instance = new_instance().map_err(|e| io_error("create the identity", &file, e))?;
-        let identity = Self {
-            cluster: config.cluster.clone(),
-            node: config.node,
+    fn create(config: &MetadataConfig, file: &Path) -> Result<Self, OpenError> {
+        let instance = new_instance().map_err(|e| io_error("create the identity", file, e))?;
+        let cluster = config.cluster.clone();
+        Self::store_new(
+            &config.directory,
+            cluster,
+            config.node,
             instance,
-            file,
-            joined: BTreeMap::new(),
-            peers: Mutex::new(BTreeMap::new()),
-        };
-        identity.create_file()?;
-        Ok(identity)
+            BTreeMap::new(),
+        )
     }
 
-    /// Makes the identity of a node that has joined a cluster, in a directory that has none.
-    pub(crate) fn join(
+    /// Stores an identity in a directory that has none. `joined` is empty unless the node has joined a cluster.
+    pub(crate) fn store_new(
         directory: &Path,
         cluster: String,
         node: u64,
         instance: Instance,
         joined: BTreeMap<u64, PeerNode>,
-    ) -> Result<Joined, OpenError> {
+    ) -> Result<Self, OpenError> {
         let identity = Self {
             cluster,
             node,
@@ -128,8 +125,9 @@ impl Identity {
             joined,
             peers: Mutex::new(BTreeMap::new()),
         };
-        identity.create_file()?;
-        Ok(identity.as_joined())
+        let saved = identity.save(&BTreeMap::new());
+        saved.map_err(|e| io_error("write", &identity.file, e))?;
+        Ok(identity)
     }
 
     /// Gives the directory a new instance on disk, so that its earlier copies cannot pass for it. Raft must not be running.
@@ -142,14 +140,9 @@ impl Identity {
             joined: self.joined.clone(),
             peers: Mutex::default(),
         };
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         renewed
             .save(&peers)
-            .map_err(|e| io_error("write", &self.file, e))
-    }
-
-    fn create_file(&self) -> Result<(), OpenError> {
-        self.save(&BTreeMap::new())
             .map_err(|e| io_error("write", &self.file, e))
     }
 
@@ -162,7 +155,7 @@ impl Identity {
         !self.joined.is_empty()
     }
 
-    fn as_joined(&self) -> Joined {
+    pub(crate) fn as_joined(&self) -> Joined {
         Joined {
             cluster: self.cluster.clone(),
             node: self.node,
@@ -236,19 +229,19 @@ impl Identity {
 
     /// The highest number of a node that this one has met.
     pub(crate) fn highest_met(&self) -> u64 {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.keys().next_back().copied().unwrap_or(0)
     }
 
     /// The instance that `node` is known by.
     pub(crate) fn known(&self, node: u64) -> Option<Instance> {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.get(&node).copied()
     }
 
     /// Checks that `node` is who it was before; a node that is met for the first time is remembered, durably.
     pub(crate) fn recognise(&self, node: u64, instance: Instance) -> Result<(), IdentityProblem> {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         match peers.get(&node) {
             Some(known) if *known == instance => Ok(()),
             Some(_) => Err(IdentityProblem::Replaced { node }),

@@ -3,50 +3,35 @@
 //!
 //! Start at [`Metadata`]. A change needs a majority; reading what this node has does not, and messaging needs neither.
 //!
-//! **Invariant:** only this crate and `ferrymq-replica` know openraft, and none of its types is in a supported API.
+//! **Invariant:** `state`, which applies the log, knows nothing of `node`, which runs Raft and calls the other nodes.
 
-mod addresses;
 mod append_stream;
 mod codec;
 mod config;
 pub mod conformance;
-#[doc(hidden)]
-pub mod consensus;
-mod crowding;
 mod dependency;
 mod divergence;
 mod error;
 mod files;
 mod forced_recovery;
 pub mod gossip;
-mod handle;
 mod identity;
-mod idle;
-mod join;
 mod log;
-mod membership;
 mod network;
-mod participant;
-mod peer_access;
+mod node;
 mod peers;
 mod placements;
-mod plan;
 mod preconditions;
-mod propose;
-#[doc(hidden)]
-pub mod raft;
-mod service;
 mod shortage;
 mod state;
-mod status;
+mod storage;
 mod store;
 #[cfg(test)]
 mod tests;
 mod types;
 mod users;
-mod versions;
-mod voter_recovery;
 
+pub use codec::plan::{Plan, PlanOutcome, PlanWriter};
 pub use config::{
     BoxError, COMMAND_BYTES_MAX, ConfigError, Connecting, ENTRIES_KEPT_BEHIND_SNAPSHOT,
     MEMBERS_MAX, Member, MetadataConfig, NAME_BYTES_MAX, PEER_MESSAGE_BYTES_MAX,
@@ -58,25 +43,21 @@ pub use error::{InitializeError, JoinError, MembershipError, OpenError, ProposeE
 pub use forced_recovery::{
     ForcedRecovery, ForcedRecoveryError, PeerCopy, RecoveryOptions, force_recovery,
 };
-pub use handle::Metadata;
 pub use identity::Joined;
-pub use join::{
+pub use log::sim;
+pub use node::Metadata;
+pub use node::join::{
     JOIN_TOKEN_BYTES_MAX, JOIN_TOKEN_TIME_MAX, JOIN_TOKENS_MAX, JoinToken, Newcomer, TokenTerms,
     TokenTextError, init, join,
 };
-#[doc(hidden)]
-pub use log::sim;
-pub use membership::VOTERS_MAX;
+pub use node::membership::VOTERS_MAX;
+pub use node::propose::Committed;
+pub use node::service::{PeerServer, PeerService};
+pub use node::status::{ClusterStatus, MemberStatus, Role};
 pub use placements::Placements;
-pub use plan::{Plan, PlanOutcome, PlanWriter};
 pub use preconditions::Preconditions;
-pub use propose::Committed;
-pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;
-pub use status::{ClusterStatus, MemberStatus, Role};
 pub use store::{StateBatch, StateStore, VisitRow};
-#[doc(hidden)]
-pub use types::with_cause;
 pub use users::{UserAccount, Users};
 
 /// The crash points of this crate, for `ferrymq_store::register_crash_points`.

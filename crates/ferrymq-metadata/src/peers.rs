@@ -1,24 +1,28 @@
 //! The other nodes: gRPC channels to them, who they are, and when they were last heard of.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures::future::{Either, select};
+use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
-use tonic::{Request, Status};
+use tonic::{Code, Request, Response, Status};
 
+use ferrymq_proto::raft_v1 as wire;
 use ferrymq_proto::raft_v1::raft_service_client::RaftServiceClient;
 
-use crate::addresses;
 use crate::config::{Connecting, Member, PEER_MESSAGE_BYTES_MAX, PeerNetwork};
-use crate::handle::Inner;
-use crate::identity::{Identity, Instance};
-use crate::types::{LogId, with_cause};
+use crate::identity::Identity;
+use crate::types::Instance;
+use ferrymq_raft::LogId;
+use ferrymq_store::with_cause;
 
 pub(crate) const CLUSTER: &str = "ferrymq-cluster";
 pub(crate) const NODE: &str = "ferrymq-node";
@@ -28,6 +32,12 @@ pub(crate) const TARGET_INSTANCE: &str = "ferrymq-target-instance";
 pub(crate) const REMOVED: &str = "ferrymq-removed";
 /// Marks a call whose answers acknowledge no entries, and so need not wait for the disk.
 pub(crate) const HEARTBEAT: &str = "ferrymq-heartbeat";
+
+/// How long another node may take to say how it is.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The stored address has this much time before the configured one is tried too.
+const HEAD_START: Duration = Duration::from_millis(100);
 
 pub(crate) type PeerClient = RaftServiceClient<InterceptedService<Channel, Introduce>>;
 
@@ -89,7 +99,6 @@ pub(crate) struct Contact {
     matched: Option<LogId>,
     /// It lacks what it had confirmed; the problem says so until it has it again.
     lost: bool,
-    losses: u64,
 }
 
 /// Which of the connections to a node a call uses.
@@ -108,13 +117,47 @@ struct Connection {
     opened: watch::Receiver<Option<Result<Channel, String>>>,
 }
 
+/// Why a call got no answer that can be used.
+#[derive(Debug)]
+pub(crate) struct CallFailure {
+    pub(crate) may_have_run: bool,
+    pub(crate) why: String,
+}
+
+impl From<CallFailure> for String {
+    fn from(failure: CallFailure) -> Self {
+        failure.why
+    }
+}
+
+/// Whether a call failed before it was sent: the node was not reached at all.
+fn was_not_sent(status: &Status) -> bool {
+    let mut cause = std::error::Error::source(status);
+    while let Some(error) = cause {
+        if error.is::<tonic::ConnectError>() {
+            return true;
+        }
+        cause = error.source();
+    }
+    false
+}
+
+/// Whether the other node refused the call as a matter of principle: who calls, or what.
+pub(crate) fn was_refused(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::FailedPrecondition
+            | Code::PermissionDenied
+            | Code::InvalidArgument
+            | Code::Unimplemented
+    )
+}
+
 /// The other nodes.
 #[derive(Debug)]
 pub(crate) struct Peers {
     pub(crate) identity: Identity,
     network: Arc<dyn PeerNetwork>,
-    /// Has the current membership, once Raft runs.
-    node: OnceLock<Weak<Inner>>,
     connections: Mutex<BTreeMap<(u64, Lane), Connection>>,
     contacts: Mutex<BTreeMap<u64, Contact>>,
     /// The members without a vote.
@@ -125,16 +168,11 @@ pub(crate) struct Peers {
     removed_by: OnceLock<u64>,
 }
 
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Peers {
     pub(crate) fn new(identity: Identity, network: Arc<dyn PeerNetwork>) -> Self {
         Self {
             identity,
             network,
-            node: OnceLock::new(),
             connections: Mutex::new(BTreeMap::new()),
             contacts: Mutex::new(BTreeMap::new()),
             learners: Mutex::default(),
@@ -164,13 +202,31 @@ impl Peers {
         self.network.as_ref()
     }
 
-    pub(crate) fn follow_membership_of(&self, node: &Arc<Inner>) {
-        self.node.get_or_init(|| Arc::downgrade(node));
-    }
-
-    /// Opens a connection that no other caller shares.
+    /// Opens a connection that no other caller shares: to the stored address of `member`, or else to its configured one.
     pub(crate) fn connect(&self, member: &Member) -> Connecting {
-        addresses::connect(&self.network, member)
+        let stored = self.network.connect(member);
+        let configured = self.network.configured_address(member);
+        let Some(address) = configured.filter(|address| *address != member.address) else {
+            return stored;
+        };
+        let (network, moved) = (
+            self.network.clone(),
+            Member {
+                address,
+                ..member.clone()
+            },
+        );
+        let configured: Connecting = Box::pin(async move {
+            sleep(HEAD_START).await;
+            network.connect(&moved).await
+        });
+        Box::pin(async move {
+            match select(stored, configured).await {
+                Either::Left((Ok(channel), _)) | Either::Right((Ok(channel), _)) => Ok(channel),
+                Either::Left((Err(error), configured)) => configured.await.or(Err(error)),
+                Either::Right((Err(_), stored)) => stored.await,
+            }
+        })
     }
 
     fn header(text: String) -> Result<AsciiMetadataValue, String> {
@@ -180,7 +236,7 @@ impl Peers {
 
     /// Uses the connection to `member`, or starts to open one. Opening ends by itself.
     fn connection(&self, member: &Member, lane: Lane) -> Connection {
-        let mut connections = lock(&self.connections);
+        let mut connections = self.connections.lock();
         if let Some(found) = connections.get_mut(&(member.id, lane)) {
             let failed = matches!(*found.opened.borrow(), Some(Err(_)));
             let given_up = found.opened.has_changed().is_err() && found.opened.borrow().is_none();
@@ -207,46 +263,95 @@ impl Peers {
 
     /// Closes the connections that no call has asked for within `time`, as soon as their calls have ended.
     pub(crate) fn close_unused(&self, time: Duration) {
-        lock(&self.connections).retain(|_, connection| connection.used_at.elapsed() < time);
+        self.connections
+            .lock()
+            .retain(|_, connection| connection.used_at.elapsed() < time);
     }
 
     pub(crate) fn set_learners(&self, learners: BTreeSet<u64>) {
-        *lock(&self.learners) = learners;
+        *self.learners.lock() = learners;
     }
 
     pub(crate) fn is_learner(&self, node: u64) -> bool {
-        lock(&self.learners).contains(&node)
+        self.learners.lock().contains(&node)
     }
 
     /// Whether a call failed because of its connection; a node's own refusal has no source. If so, the next call opens another.
-    pub(crate) fn close_if_lost(&self, node: u64, status: &Status) -> bool {
+    fn close_if_lost(&self, node: u64, status: &Status) -> bool {
         let is_lost = std::error::Error::source(status).is_some();
         if is_lost {
-            lock(&self.connections).retain(|(to, _), _| *to != node);
+            self.connections.lock().retain(|(to, _), _| *to != node);
         }
         is_lost
     }
 
-    /// Describes a failed call, and closes its connection if that was lost.
+    /// Describes a failed call, notes it, and closes its connection if that was lost.
     pub(crate) fn failed(&self, node: u64, status: &Status) -> String {
         self.close_if_lost(node, status);
-        with_cause(status)
+        self.check_refusal(node, status);
+        let problem = with_cause(status);
+        self.note(node, Some(&problem));
+        problem
     }
 
-    /// A client on the shared connection to a node.
-    pub(crate) async fn client(&self, member: &Member) -> Result<PeerClient, String> {
-        self.client_on(member, Lane::Shared).await
+    /// Makes one call within `time`, connecting included. It checks who answers, and notes the result.
+    pub(crate) async fn call<R, F: Future<Output = Result<Response<R>, Status>>>(
+        &self,
+        (member, lane): (&Member, Lane),
+        time: Duration,
+        method: impl FnOnce(PeerClient) -> F,
+    ) -> Result<R, CallFailure> {
+        let deadline = tokio::time::Instant::now() + time;
+        let failure = |may_have_run, why: String| {
+            self.note(member.id, Some(&why));
+            CallFailure { may_have_run, why }
+        };
+        let client = timeout_at(deadline, self.client(member, lane)).await;
+        let client = client.unwrap_or_else(|_| Err("no connection in time".to_owned()));
+        let client = client.map_err(|why| failure(false, why))?;
+        let answer = timeout_at(deadline, Box::pin(method(client))).await;
+        let answer = answer.map_err(|_| failure(true, "no answer in time".to_owned()))?;
+        let response = answer.map_err(|status| CallFailure {
+            may_have_run: !was_not_sent(&status) && !was_refused(&status),
+            why: self.failed(member.id, &status),
+        })?;
+        let checked = self.check_answer(member.id, response.metadata());
+        checked.map_err(|why| failure(true, why))?;
+        Ok(response.into_inner())
     }
 
-    pub(crate) async fn client_on(
+    /// Asks a node how it is.
+    pub(crate) async fn status(&self, member: &Member) -> Result<wire::GetStatusResponse, String> {
+        let ask = |mut client: PeerClient| async move {
+            match client.get_status(wire::GetStatusRequest {}).await {
+                // The connection may date from before the node's restart.
+                Err(status) if self.close_if_lost(member.id, &status) => {
+                    let client = self.client(member, Lane::Shared).await;
+                    let mut client = client.map_err(Status::unavailable)?;
+                    client.get_status(wire::GetStatusRequest {}).await
+                }
+                answer => answer,
+            }
+        };
+        Ok(self
+            .call((member, Lane::Shared), PROBE_TIMEOUT, ask)
+            .await?)
+    }
+
+    /// Asks a node for its term and its last log entry.
+    pub(crate) async fn voter_report(
         &self,
         member: &Member,
-        lane: Lane,
-    ) -> Result<PeerClient, String> {
-        // openraft keeps the address that a node had when its replication began.
-        let node = self.node.get().and_then(Weak::upgrade);
-        let current = node.and_then(|node| node.stored_member(member.id));
-        let mut connection = self.connection(current.as_ref().unwrap_or(member), lane);
+    ) -> Result<wire::GetVoterReportResponse, String> {
+        let request = wire::GetVoterReportRequest {};
+        let ask = |mut client: PeerClient| async move { client.get_voter_report(request).await };
+        Ok(self
+            .call((member, Lane::Shared), PROBE_TIMEOUT, ask)
+            .await?)
+    }
+
+    pub(crate) async fn client(&self, member: &Member, lane: Lane) -> Result<PeerClient, String> {
+        let mut connection = self.connection(member, lane);
         let opened = connection.opened.wait_for(Option::is_some).await;
         let channel = match opened.as_deref() {
             Ok(Some(Ok(channel))) => channel.clone(),
@@ -295,7 +400,7 @@ impl Peers {
 
     /// Notes how a call to a node ended, and tells the operator when that changes.
     pub(crate) fn note(&self, node: u64, problem: Option<&str>) {
-        let mut contacts = lock(&self.contacts);
+        let mut contacts = self.contacts.lock();
         let contact = contacts.entry(node).or_default();
         match problem {
             None => {
@@ -315,7 +420,7 @@ impl Peers {
 
     /// Notes an entry that a node confirmed.
     pub(crate) fn note_matched(&self, node: u64, matched: Option<LogId>) {
-        let mut contacts = lock(&self.contacts);
+        let mut contacts = self.contacts.lock();
         let contact = contacts.entry(node).or_default();
         contact.lost &= matched < contact.matched;
         contact.matched = contact.matched.max(matched);
@@ -324,27 +429,21 @@ impl Peers {
     /// The last entry that a node confirmed, if it now lacks `missing` although that is no later: it has lost what it had stored, or
     /// was started on an older copy of its data.
     pub(crate) fn lost_entry(&self, node: u64, missing: &LogId) -> Option<LogId> {
-        let mut contacts = lock(&self.contacts);
+        let mut contacts = self.contacts.lock();
         let contact = contacts.get_mut(&node)?;
         let lost = contact.matched.filter(|matched| matched >= missing);
         contact.lost |= lost.is_some();
-        contact.losses += u64::from(lost.is_some());
         lost
     }
 
     /// Forgets what a node confirmed, so that it can be repaired.
     pub(crate) fn forget_matched(&self, node: u64) {
-        if let Some(contact) = lock(&self.contacts).get_mut(&node) {
+        if let Some(contact) = self.contacts.lock().get_mut(&node) {
             (contact.matched, contact.lost) = (None, false);
         }
     }
 
     pub(crate) fn contact(&self, node: u64) -> Contact {
-        lock(&self.contacts).get(&node).cloned().unwrap_or_default()
-    }
-
-    /// How often a node was found to lack an entry that it had confirmed.
-    pub(crate) fn losses(&self, node: u64) -> u64 {
-        lock(&self.contacts).get(&node).map_or(0, |it| it.losses)
+        self.contacts.lock().get(&node).cloned().unwrap_or_default()
     }
 }

@@ -3,14 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use prost::Message as _;
-
-use ferrymq_objects::{Command, HomeTable};
+use ferrymq_objects::HomeTable;
 use ferrymq_proto::storage_v1 as pb;
-use ferrymq_types::{ClusterName, HomeChange, QueueManagerId, QueueManagerName};
-
-use crate::error::ProposeError;
-use crate::handle::Metadata;
+use ferrymq_types::{ClusterName, QueueManagerId, QueueManagerName};
 
 /// The outcome of a change that took effect, now or before.
 pub(crate) const CHANGED: &str = "placement-changed";
@@ -80,47 +75,5 @@ impl Placements {
     pub fn deleted(&self) -> impl Iterator<Item = (QueueManagerId, QueueManagerName)> {
         let deleted = self.queue_managers.iter().filter(|(_, q)| q.deleted);
         deleted.filter_map(|(id, q)| Some((*id, QueueManagerName::new(&q.name).ok()?)))
-    }
-}
-
-impl Metadata {
-    /// The placements as this node has applied them. They are never older than definitions that were read before, and
-    /// [`Metadata::watch`] fires after they change.
-    #[must_use]
-    pub fn placements(&self) -> Arc<Placements> {
-        Arc::clone(&self.inner.placements.borrow())
-    }
-
-    /// Changes homes, all or none. Returns the index of the entry, and whether it took effect. A proposal that had to be repeated
-    /// may report no effect although it had one.
-    ///
-    /// # Errors
-    /// As [`Metadata::propose`].
-    pub async fn change_homes(
-        &self,
-        cluster: &ClusterName,
-        changes: &[HomeChange],
-    ) -> Result<(u64, bool), ProposeError> {
-        let version = Command::VERSION_OF_HOMES;
-        let encoded = ferrymq_proto::homes::encode_proposal(version, cluster, changes);
-        let outcome = self.inner.propose_encoded(encoded.into()).await?;
-        Ok((outcome.index, outcome.words == [CHANGED]))
-    }
-
-    /// Makes a change, and returns whether it took effect. `proposal.version` is filled in.
-    ///
-    /// # Errors
-    /// As [`Metadata::propose`].
-    pub async fn change_placement(
-        &self,
-        proposal: pb::PlacementProposal,
-    ) -> Result<bool, ProposeError> {
-        let version = Command::VERSION_OF_UNIFORM_CLUSTERS;
-        let proposal = pb::PlacementProposal {
-            version,
-            ..proposal
-        };
-        let encoded = proposal.encode_to_vec().into();
-        Ok(self.inner.propose_encoded(encoded).await?.words == [CHANGED])
     }
 }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use ferrymq_store::StoreError;
 
-use crate::types::with_cause;
+use ferrymq_store::with_cause;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 

@@ -1,7 +1,6 @@
 //! The types that Raft is set up with, and their shape in protobuf.
 
 use std::fmt;
-use std::io;
 
 use bytes::Bytes;
 
@@ -9,12 +8,11 @@ use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
 
 use crate::config::Member;
-use crate::identity::Instance;
-use crate::raft;
-pub(crate) use crate::raft::{
-    LogId, Vote, entry_from_proto, entry_to_proto, log_id_from_proto, log_id_to_proto,
-    stored_membership_from_proto, stored_membership_to_proto, vote_from_proto, vote_to_proto,
-};
+
+/// What a data directory is known by.
+pub(crate) type Instance = [u8; 16];
+
+pub(crate) type Voter = ferrymq_raft::voter::Voter<ferrymq_journal::OsDisk>;
 
 /// An encoded `DefinitionProposal`. It travels and is stored as it was made, and is read when it is applied.
 #[derive(Clone, PartialEq, Eq)]
@@ -58,7 +56,7 @@ pub(crate) struct PeerNode {
     pub(crate) stays_learner: bool,
 }
 
-/// No data directory has this instance, so releases that know no forced recovery refuse an excluded node too.
+/// No data directory has this instance.
 const EXCLUDED: Instance = [0; 16];
 
 impl PeerNode {
@@ -121,38 +119,17 @@ openraft::declare_raft_types!(
         NodeId = u64,
         Node = PeerNode,
         Term = u64,
-        LeaderId = raft::LeaderId,
+        LeaderId = ferrymq_raft::LeaderId,
 );
 
-impl raft::Group for TypeConfig {}
-
-pub(crate) type Entry = raft::Entry<Proposal, PeerNode>;
-pub(crate) type StoredMembership = raft::StoredMembership<PeerNode>;
-
-/// Stored bytes make no sense.
-pub(crate) fn malformed(what: &str, error: FormatError) -> io::Error {
-    io::Error::new(
-        io::ErrorKind::InvalidData,
-        format!("{what}: {}", with_cause(&error)),
-    )
+impl ferrymq_raft::Group for TypeConfig {
+    type Member = PeerNode;
 }
 
-/// An error and its causes in one line.
-pub fn with_cause(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(c) = cause {
-        let more = c.to_string();
-        if !text.contains(&more) {
-            text.push_str(": ");
-            text.push_str(&more);
-        }
-        cause = c.source();
-    }
-    text
-}
+pub(crate) type Entry = ferrymq_raft::Entry<Proposal, PeerNode>;
+pub(crate) type StoredMembership = ferrymq_raft::StoredMembership<PeerNode>;
 
-impl raft::Node for PeerNode {
+impl ferrymq_raft::Node for PeerNode {
     fn to_proto(&self, id: u64) -> pb::RaftNode {
         pb::RaftNode {
             id,
@@ -190,7 +167,7 @@ pub(crate) fn instance_from_proto(bytes: &[u8]) -> Result<Instance, FormatError>
     })
 }
 
-impl raft::Data for Proposal {
+impl ferrymq_raft::Data for Proposal {
     fn to_proto(&self) -> Bytes {
         self.0.clone()
     }

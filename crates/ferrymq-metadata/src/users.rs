@@ -4,14 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use prost::Message as _;
-
-use ferrymq_objects::Command;
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::Timestamp;
-
-use crate::error::ProposeError;
-use crate::handle::Metadata;
 
 /// The outcome of a replacement that took effect.
 pub(crate) const REPLACED: &str = "user-replaced";
@@ -68,42 +62,5 @@ impl UserAccount {
             disabled: account.disabled,
             altered: Timestamp::from_millis(account.altered_ms),
         }
-    }
-}
-
-impl Metadata {
-    /// The users as this node has applied them. [`Metadata::watch`] fires after they change.
-    #[must_use]
-    pub fn users(&self) -> Arc<Users> {
-        Arc::clone(&self.inner.users.borrow())
-    }
-
-    /// Stores a user's account, or removes it if `account` is `None`. Returns false, and changes nothing, unless the stored account
-    /// has `expected_revision`; `None` expects that there is no such user.
-    ///
-    /// # Errors
-    /// As [`Metadata::propose`].
-    pub async fn replace_user(
-        &self,
-        name: &str,
-        expected_revision: Option<u64>,
-        account: Option<&UserAccount>,
-    ) -> Result<bool, ProposeError> {
-        let version = Command::VERSION_OF_USERS;
-        let replace = pb::ReplaceUser {
-            name: name.to_owned(),
-            expected_revision,
-            account: account.map(UserAccount::to_proto),
-        };
-        let proposal = pb::DefinitionProposal {
-            version,
-            action: Some(pb::definition_proposal::Action::ReplaceUser(replace)),
-            ..pb::DefinitionProposal::default()
-        };
-        let outcome = self
-            .inner
-            .propose_encoded(proposal.encode_to_vec().into())
-            .await?;
-        Ok(outcome.words == [REPLACED])
     }
 }

@@ -4,16 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{AttributeProblem, AttributeValue, HomeTable};
-use ferrymq_types::{ClusterName, Home, HomeKey, Timestamp};
+use ferrymq_objects::{AttributeValue, HomeTable};
+use ferrymq_types::{ClusterName, Glob, Home, HomeKey, Timestamp};
 
-use crate::found::{DisplayedObject, Found, selected, text, word};
-use crate::statement::{Display, DisplayNoun};
-use crate::status_row::{Shown, date, plain, time};
+use crate::found::{Found, text, word};
+use crate::statement::{ApplicationView, Display};
+use crate::status_row::{date, time};
 
 /// The applications of a queue manager and of the other members of its uniform cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ApplicationStatus {
     /// The uniform cluster.
     pub cluster: Option<ClusterName>,
@@ -27,7 +26,6 @@ pub struct ApplicationStatus {
 
 /// The applications of one queue manager.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ApplicationMember {
     /// `QMNAME`.
     pub name: String,
@@ -43,7 +41,6 @@ pub struct ApplicationMember {
 
 /// One session.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ApplicationInstance {
     /// `APPLNAME`.
     pub application: String,
@@ -57,33 +54,7 @@ pub struct ApplicationInstance {
     pub next_attempt: Option<Timestamp>,
 }
 
-/// `TYPE`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ApplicationView {
-    Application,
-    QueueManager,
-    Local,
-    /// The names that one member serves. IBM MQ has no such type.
-    Home,
-}
-
 impl ApplicationView {
-    pub(crate) const ALL: [Self; 4] = [
-        Self::Application,
-        Self::QueueManager,
-        Self::Local,
-        Self::Home,
-    ];
-
-    pub(crate) const fn word(self) -> &'static str {
-        match self {
-            Self::Application => "APPL",
-            Self::QueueManager => "QMGR",
-            Self::Local => "LOCAL",
-            Self::Home => "HOME",
-        }
-    }
-
     /// Its attributes besides `APPLNAME` and `TYPE`.
     pub(crate) const fn keywords(self) -> &'static [&'static str] {
         match self {
@@ -97,55 +68,25 @@ impl ApplicationView {
             ],
         }
     }
-
-    pub(crate) fn shown(self, keyword: &str) -> Result<Shown, AttributeProblem> {
-        let mut known = self.keywords().iter().chain(&["APPLNAME", "TYPE"]);
-        match known.find(|known| **known == keyword) {
-            Some(known) => Ok(plain(known, known.ends_with("COUNT") || *known == "CONNS")),
-            None if self == Self::Local
-                && matches!(keyword, "BALOPTS" | "BALTMOUT" | "BALTYPE") =>
-            {
-                Err(AttributeProblem::NotSupported)
-            }
-            None => Err(AttributeProblem::Unknown),
-        }
-    }
 }
 
-impl Display {
-    /// Whether this is `DISPLAY APSTATUS`, which [`display_applications`] evaluates.
-    ///
-    /// [`DisplayNoun`] is released and cannot gain a variant. The command is therefore a [`DisplayNoun::Connection`] with its
-    /// `TYPE` in `connection_name`, which `DISPLAY CONN` never sets.
-    #[must_use]
-    pub fn is_application_status(&self) -> bool {
-        self.application_view().is_some()
-    }
-
-    pub(crate) fn application_view(&self) -> Option<ApplicationView> {
-        let of_type = self.connection_name.as_deref()?;
-        let mut views = ApplicationView::ALL.into_iter();
-        views.find(|view| self.noun == DisplayNoun::Connection && view.word() == of_type)
-    }
-}
-
-/// Evaluates a `DISPLAY APSTATUS`. An asterisk anywhere in the name stands for any characters.
-#[must_use]
-pub fn display_applications(display: &Display, status: &ApplicationStatus) -> Vec<DisplayedObject> {
-    let Some(view) = display.application_view() else {
-        return Vec::new();
-    };
+pub(crate) fn applications(
+    display: &Display,
+    view: ApplicationView,
+    status: &ApplicationStatus,
+) -> Vec<Found> {
     let pattern = display.name.to_string();
     if view == ApplicationView::Home {
         let named = status
             .homes
             .iter()
-            .filter(|(key, _)| matches(&pattern, key.name()));
-        let found: Vec<Found> = named.map(|(key, it)| home(&key, it)).collect();
-        return selected(display, found);
+            .filter(|(key, _)| Glob::Asterisk.matches(&pattern, key.name()));
+        return named.map(|(key, it)| home(&key, it)).collect();
     }
     let names = status.members.iter().flat_map(|m| m.counts.keys());
-    let names: BTreeSet<&String> = names.filter(|name| matches(&pattern, name)).collect();
+    let names: BTreeSet<&String> = names
+        .filter(|name| Glob::Asterisk.matches(&pattern, name))
+        .collect();
     let mut found = Vec::new();
     for name in names {
         let spread = Spread::of(name, status);
@@ -161,22 +102,7 @@ pub fn display_applications(display: &Display, status: &ApplicationStatus) -> Ve
             }
         }
     }
-    selected(display, found)
-}
-
-fn matches(pattern: &str, name: &str) -> bool {
-    let Some((first, others)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let (middle, last) = others.rsplit_once('*').unwrap_or(("", others));
-    let rest = name
-        .strip_prefix(first)
-        .and_then(|it| it.strip_suffix(last));
-    rest.and_then(|rest| {
-        let mut parts = middle.split('*');
-        parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
-    })
-    .is_some()
+    found
 }
 
 const HEADING: &str = "AMQ8932I: Display application status details.";

@@ -7,65 +7,60 @@ use ferrymq_objects::{
     Entity,
 };
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, choice, no_value, once, several, value, wrong};
+use crate::clauses::{
+    Clauses, Given, choice, no_value, once, required, several, text_of, value, word_of, wrong,
+};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
 use crate::statement::{AuthorityQuery, RightsQuery, Statement};
 
-/// What commands about authority records say in common.
-#[derive(Default)]
-struct Given {
-    profile: Option<String>,
-    object: Option<AuthorityObject>,
-    entities: Option<Vec<Entity>>,
+/// `SERVCOMP` is accepted and ignored: there is one authorisation service.
+const SUBJECT: [&str; 5] = ["PROFILE", "OBJTYPE", "PRINCIPAL", "GROUP", "SERVCOMP"];
+
+/// The clauses of a command that has the keywords of [`SUBJECT`], and `others`.
+fn read_given(
+    command: &str,
+    second: &Clause,
+    rest: Clauses,
+    others: &[&'static str],
+) -> Result<Given, SyntaxError> {
+    no_value(second)?;
+    let given = rest.among(command, &[&SUBJECT[..], others].concat())?;
+    given.read("SERVCOMP", text_of)?;
+    Ok(given)
 }
 
-impl Given {
-    /// Takes a clause, if it is one of these.
-    fn read(&mut self, clause: &Clause) -> Result<bool, SyntaxError> {
-        match clause.keyword.as_str() {
-            "PROFILE" => once(&mut self.profile, clause, value(clause)?.text.clone())?,
-            "OBJTYPE" => {
-                let object = choice(clause, &AuthorityObject::ALL, AuthorityObject::type_word)?;
-                once(&mut self.object, clause, object)?;
-            }
-            "PRINCIPAL" | "GROUP" => {
-                let entities = read_entities(clause)?;
-                if self.entities.is_some() {
-                    return Err(wrong(clause, "PRINCIPAL or GROUP may be given only once"));
-                }
-                self.entities = Some(entities);
-            }
-            // There is one authorisation service.
-            "SERVCOMP" => {
-                value(clause)?;
-            }
-            _ => return Ok(false),
-        }
-        Ok(true)
-    }
+fn object_type(clause: &Clause) -> Result<AuthorityObject, SyntaxError> {
+    choice(clause, &AuthorityObject::ALL, AuthorityObject::type_word)
+}
 
-    fn profile(&self, second: &Clause) -> Result<AuthorityProfile, SyntaxError> {
-        let missing = |what: &str| SyntaxError::at(second.end, "", format!("{what} is required"));
-        let object = self.object.ok_or_else(|| missing("OBJTYPE"))?;
-        let text = match (&self.profile, object) {
-            (Some(text), _) => text,
-            (None, AuthorityObject::QueueManager) => "",
-            (None, _) => return Err(missing("PROFILE")),
-        };
-        AuthorityProfile::new(object, text).ok_or_else(|| {
-            let message = format!(
-                "invalid profile: use at most {AUTHORITY_PROFILE_LENGTH_MAX} name characters, ? and * (255 for queues)"
-            );
-            SyntaxError::at(second.end, text, message)
-        })
-    }
+fn given_entities(given: &Given) -> Result<Option<Vec<Entity>>, SyntaxError> {
+    let clause = given
+        .either(["PRINCIPAL", "GROUP"])
+        .map_err(|error| SyntaxError {
+            message: "PRINCIPAL or GROUP may be given only once".to_owned(),
+            ..error
+        })?;
+    clause.map(read_entities).transpose()
+}
 
-    fn entities(&mut self, second: &Clause) -> Result<Vec<Entity>, SyntaxError> {
-        self.entities
-            .take()
-            .ok_or_else(|| SyntaxError::at(second.end, "", "PRINCIPAL or GROUP is required"))
-    }
+/// The profile and the users or groups whose records a command changes.
+fn records(given: &Given, second: &Clause) -> Result<(AuthorityProfile, Vec<Entity>), SyntaxError> {
+    let (text, entities) = (given.read("PROFILE", text_of)?, given_entities(given)?);
+    let object = given.read("OBJTYPE", object_type)?;
+    let object = object.ok_or_else(|| required(second, "OBJTYPE"))?;
+    let text = text.or((object == AuthorityObject::QueueManager).then(String::new));
+    let text = text.ok_or_else(|| required(second, "PROFILE"))?;
+    let profile = AuthorityProfile::new(object, &text).ok_or_else(|| {
+        let message = format!(
+            "invalid profile: use at most {AUTHORITY_PROFILE_LENGTH_MAX} name characters, ? and * (255 for queues)"
+        );
+        SyntaxError::at(second.end, &text, message)
+    })?;
+    Ok((
+        profile,
+        entities.ok_or_else(|| required(second, "PRINCIPAL or GROUP"))?,
+    ))
 }
 
 /// The users or groups of a clause.
@@ -79,47 +74,20 @@ fn read_entities(clause: &Clause) -> Result<Vec<Entity>, SyntaxError> {
 
 /// Source: IBM MQ, "SET AUTHREC".
 pub(crate) fn set_authorities(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    no_value(second)?;
-    let mut given = Given::default();
-    let (mut added, mut removed) = (None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            // What they mean depends on OBJTYPE, which may come later.
-            "AUTHADD" => once(&mut added, &clause, clause.clone())?,
-            "AUTHRMV" => once(&mut removed, &clause, clause.clone())?,
-            _ if given.read(&clause)? => {}
-            _ => {
-                let words = [
-                    "PROFILE",
-                    "OBJTYPE",
-                    "PRINCIPAL",
-                    "GROUP",
-                    "AUTHADD",
-                    "AUTHRMV",
-                    "SERVCOMP",
-                ];
-                return Err(wrong(&clause, "not a keyword of SET AUTHREC").suggest(words));
-            }
-        }
-    }
-    let profile = given.profile(second)?;
-    let entities = given.entities(second)?;
-    if added.is_none() && removed.is_none() {
-        return Err(SyntaxError::at(
-            second.end,
-            "",
-            "AUTHADD or AUTHRMV is required",
-        ));
-    }
-    let read = |clause: Option<Clause>| match clause {
-        Some(clause) => authorities(profile.object(), &clause),
-        None => Ok(BTreeSet::new()),
+    let given = read_given("SET AUTHREC", second, rest, &["AUTHADD", "AUTHRMV"])?;
+    let (profile, entities) = records(&given, second)?;
+    let read = |keyword| given.read(keyword, |it| authorities(profile.object(), it));
+    let change = match (read("AUTHADD")?, read("AUTHRMV")?) {
+        (None, None) => return Err(required(second, "AUTHADD or AUTHRMV")),
+        (add, remove) => AuthorityChange::Set {
+            add: add.unwrap_or_default(),
+            remove: remove.unwrap_or_default(),
+        },
     };
-    let (add, remove) = (read(added)?, read(removed)?);
     Ok(Statement::ChangeAuthorities {
         profile,
         entities,
-        change: AuthorityChange::Set { add, remove },
+        change,
     })
 }
 
@@ -140,17 +108,10 @@ fn authorities(
 
 /// Source: IBM MQ, "DELETE AUTHREC".
 pub(crate) fn delete_authorities(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    no_value(second)?;
-    let mut given = Given::default();
-    for clause in rest {
-        if !given.read(&clause)? {
-            let words = ["PROFILE", "OBJTYPE", "PRINCIPAL", "GROUP", "SERVCOMP"];
-            return Err(wrong(&clause, "not a keyword of DELETE AUTHREC").suggest(words));
-        }
-    }
+    let (profile, entities) = records(&read_given("DELETE AUTHREC", second, rest, &[])?, second)?;
     Ok(Statement::ChangeAuthorities {
-        profile: given.profile(second)?,
-        entities: given.entities(second)?,
+        profile,
+        entities,
         change: AuthorityChange::Delete,
     })
 }
@@ -165,10 +126,7 @@ pub(crate) fn display_rights(second: &Clause, rest: Clauses) -> Result<Statement
     let mut entities = Vec::new();
     for clause in rest {
         match clause.keyword.as_str() {
-            "OBJTYPE" => {
-                let chosen = choice(&clause, &AuthorityObject::ALL, AuthorityObject::type_word)?;
-                once(&mut object, &clause, chosen)?;
-            }
+            "OBJTYPE" => once(&mut object, &clause, object_type(&clause)?)?,
             "OBJNAME" => once(&mut name, &clause, value(&clause)?.text.clone())?,
             "PRINCIPAL" | "GROUP" => entities.extend(read_entities(&clause)?),
             "ALL" | "AUTHLIST" | "ENTITY" | "ENTTYPE" => no_value(&clause)?,
@@ -182,15 +140,14 @@ pub(crate) fn display_rights(second: &Clause, rest: Clauses) -> Result<Statement
             }
         }
     }
-    let missing = |what: &str| SyntaxError::at(second.end, "", format!("{what} is required"));
-    let object = object.ok_or_else(|| missing("OBJTYPE"))?;
+    let object = object.ok_or_else(|| required(second, "OBJTYPE"))?;
     let name = match (name, object) {
         (_, AuthorityObject::QueueManager) => String::new(),
         (Some(name), _) => name.trim_end().to_owned(),
-        (None, _) => return Err(missing("OBJNAME")),
+        (None, _) => return Err(required(second, "OBJNAME")),
     };
     if entities.is_empty() {
-        return Err(missing("PRINCIPAL or GROUP"));
+        return Err(required(second, "PRINCIPAL or GROUP"));
     }
     Ok(Statement::DisplayRights(RightsQuery {
         object,
@@ -204,38 +161,19 @@ pub(crate) fn display_authorities(
     second: &Clause,
     rest: Clauses,
 ) -> Result<Statement, SyntaxError> {
-    no_value(second)?;
-    let mut given = Given::default();
-    let (mut matching, mut all) = (None, None);
+    let others = [&["MATCH", "ALL"][..], &SHOWN].concat();
+    let given = read_given("DISPLAY AUTHREC", second, rest, &others)?;
+    let matching = given.read("MATCH", |it| {
+        word_of(it, &["PROFILE", "MEMBERSHIP", "EXACT"])
+    })?;
     let mut requested = Vec::new();
-    for clause in rest {
-        let shown = SHOWN.into_iter().find(|k| *k == clause.keyword);
-        match (clause.keyword.as_str(), shown) {
-            ("MATCH", _) => {
-                let words = ["PROFILE", "MEMBERSHIP", "EXACT"];
-                let chosen = choice(&clause, &words, core::convert::identity)?;
-                once(&mut matching, &clause, chosen)?;
-            }
-            ("ALL", _) => {
-                no_value(&clause)?;
-                once(&mut all, &clause, ())?;
-            }
-            (_, Some(keyword)) => {
-                no_value(&clause)?;
-                if requested.contains(&keyword) {
-                    return Err(wrong(&clause, "given more than once"));
-                }
-                requested.push(keyword);
-            }
-            _ if given.read(&clause)? => {}
-            _ => {
-                let words = ["PROFILE", "OBJTYPE", "PRINCIPAL", "GROUP", "MATCH", "ALL"];
-                let error = wrong(&clause, "not a keyword of DISPLAY AUTHREC");
-                return Err(error.suggest(words.into_iter().chain(SHOWN)));
-            }
-        }
+    for keyword in SHOWN {
+        requested.extend(given.read(keyword, no_value)?.map(|()| keyword));
     }
-    let mut entities = given.entities.unwrap_or_default();
+    if given.read("ALL", no_value)?.is_some() {
+        requested.clear();
+    }
+    let mut entities = given_entities(&given)?.unwrap_or_default();
     if entities.len() > 1 {
         return Err(SyntaxError::at(
             second.end,
@@ -243,13 +181,10 @@ pub(crate) fn display_authorities(
             "give only one user or group",
         ));
     }
-    if all.is_some() {
-        requested.clear();
-    }
     Ok(Statement::DisplayAuthorities(AuthorityQuery {
-        profile: given.profile,
+        profile: given.read("PROFILE", text_of)?,
         exact: matching == Some("EXACT"),
-        object: given.object,
+        object: given.read("OBJTYPE", object_type)?,
         entity: entities.pop(),
         requested,
     }))

@@ -3,6 +3,8 @@
 use ferrymq_objects::{flag_switched_off, flag_word, quote};
 use serde_json::Value;
 
+use crate::secrets::without_secrets;
+
 /// Keywords without a value that have an opposite starting with NO.
 const NEGATABLE: [&str; 5] = ["REPLACE", "PURGE", "SHARE", "TRIGGER", "HARDENBO"];
 /// Keywords without a value and without an opposite.
@@ -11,14 +13,12 @@ const SWITCHES: [&str; 5] = ["FORCE", "ALL", "CURRENT", "SAVED", "SHORT"];
 /// A keyword or a value that cannot be part of a command. Its text holds no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-#[non_exhaustive]
 pub struct InvalidCommand(String);
 
 type Result<T> = core::result::Result<T, InvalidCommand>;
 
 /// One command. Values are always quoted, so they keep their case and cannot add keywords.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Command {
     text: String,
     seen: Option<u64>,
@@ -150,7 +150,7 @@ impl Command {
 
 fn keyword(word: &str) -> Result<String> {
     if word.is_empty() || !word.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        let word = crate::without_secrets(word).0;
+        let word = without_secrets(word).0;
         return Err(InvalidCommand(format!("{word:?} is not an MQSC keyword")));
     }
     Ok(word.to_ascii_uppercase())

@@ -1,11 +1,12 @@
 //! START, STOP, RESET, RESOLVE and PING CHANNEL and STOP CONN, from words.
 
-use ferrymq_types::{QueueManagerName, UnitOfWorkId};
+use ferrymq_objects::status::{StopMode, StopStatus};
+use ferrymq_types::UnitOfWorkId;
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, bad_name, channel_name, choice, once, value, wrong, yes_no};
+use crate::clauses::{Clauses, choice, name_of, text_of, value, wrong, yes_no};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
-use crate::statement::{ResolveAction, Statement, StopMode, StopStatus};
+use crate::statement::{ResolveAction, Statement};
 
 /// Highest `SEQNUM`.
 const SEQUENCE_MAX: u32 = 999_999_999;
@@ -15,7 +16,7 @@ const PING_LENGTHS: core::ops::RangeInclusive<u32> = 16..=32_768;
 const PING_LENGTH: u32 = 64;
 
 pub(crate) fn start_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let name = channel_name(second)?;
+    let name = name_of(second)?;
     let ignore = rest.only("START CHANNEL", "IGNSTATE", yes_no)?;
     Ok(Statement::StartChannel {
         name,
@@ -24,33 +25,18 @@ pub(crate) fn start_channel(second: &Clause, rest: Clauses) -> Result<Statement,
 }
 
 pub(crate) fn stop_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let name = channel_name(second)?;
-    let (mut mode, mut status, mut connection, mut partner, mut ignore) =
-        (None, None, None, None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "MODE" => once(
-                &mut mode,
-                &clause,
-                choice(&clause, &StopMode::ALL, StopMode::word)?,
-            )?,
-            "STATUS" => {
-                let chosen = choice(&clause, &StopStatus::ALL, StopStatus::word)?;
-                once(&mut status, &clause, chosen)?;
-            }
-            "CONNAME" => once(&mut connection, &clause, value(&clause)?.text.clone())?,
-            "QMNAME" => {
-                let item = value(&clause)?;
-                let name = QueueManagerName::new(&item.text).map_err(|e| bad_name(item, &e))?;
-                once(&mut partner, &clause, name)?;
-            }
-            "IGNSTATE" => once(&mut ignore, &clause, yes_no(&clause)?)?,
-            _ => {
-                let words = ["MODE", "STATUS", "CONNAME", "QMNAME", "IGNSTATE"];
-                return Err(wrong(&clause, "not a keyword of STOP CHANNEL").suggest(words));
-            }
-        }
-    }
+    let name = name_of(second)?;
+    let keywords = ["MODE", "STATUS", "CONNAME", "QMNAME", "IGNSTATE"];
+    let given = rest.among("STOP CHANNEL", &keywords)?;
+    let mode = given.read("MODE", |it| choice(it, &StopMode::ALL, StopMode::word))?;
+    let status = given.read("STATUS", |it| {
+        choice(it, &StopStatus::ALL, StopStatus::word)
+    })?;
+    let (connection, partner) = (
+        given.read("CONNAME", text_of)?,
+        given.read("QMNAME", name_of)?,
+    );
+    let ignore = given.read("IGNSTATE", yes_no)?;
     // One partner alone cannot be disabled: the channel is.
     let one_partner = connection.is_some() || partner.is_some();
     if one_partner && status == Some(StopStatus::Stopped) {
@@ -87,7 +73,7 @@ fn number(clause: &Clause, limits: core::ops::RangeInclusive<u32>) -> Result<u32
 
 /// Source: IBM MQ, "RESET CHANNEL".
 pub(crate) fn reset_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let name = channel_name(second)?;
+    let name = name_of(second)?;
     let sequence = rest.only("RESET CHANNEL", "SEQNUM", |c| number(c, 1..=SEQUENCE_MAX))?;
     Ok(Statement::ResetChannel {
         name,
@@ -110,21 +96,12 @@ fn unit_of_work(clause: &Clause) -> Result<UnitOfWorkId, SyntaxError> {
 
 /// Source: IBM MQ, "RESOLVE CHANNEL"; `LUWID` is ours, for the several batches that can be in doubt here.
 pub(crate) fn resolve_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let name = channel_name(second)?;
-    let (mut action, mut last_batch) = (None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "ACTION" => {
-                let chosen = choice(&clause, &ResolveAction::ALL, ResolveAction::word)?;
-                once(&mut action, &clause, chosen)?;
-            }
-            "LUWID" => once(&mut last_batch, &clause, unit_of_work(&clause)?)?,
-            _ => {
-                let error = wrong(&clause, "not a keyword of RESOLVE CHANNEL");
-                return Err(error.suggest(["ACTION", "LUWID"]));
-            }
-        }
-    }
+    let name = name_of(second)?;
+    let given = rest.among("RESOLVE CHANNEL", &["ACTION", "LUWID"])?;
+    let action = given.read("ACTION", |it| {
+        choice(it, &ResolveAction::ALL, ResolveAction::word)
+    })?;
+    let last_batch = given.read("LUWID", unit_of_work)?;
     let action =
         action.ok_or_else(|| SyntaxError::at(second.end, "", "RESOLVE CHANNEL needs an ACTION"))?;
     if action == ResolveAction::Backout && last_batch.is_some() {
@@ -140,7 +117,7 @@ pub(crate) fn resolve_channel(second: &Clause, rest: Clauses) -> Result<Statemen
 
 /// Source: IBM MQ, "PING CHANNEL".
 pub(crate) fn ping_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let name = channel_name(second)?;
+    let name = name_of(second)?;
     let length = rest.only("PING CHANNEL", "DATALEN", |c| number(c, PING_LENGTHS))?;
     Ok(Statement::PingChannel {
         name,
@@ -158,16 +135,13 @@ pub(crate) fn stop_connection(second: &Clause, rest: Clauses) -> Result<Statemen
             "expected one hexadecimal connection id, as DISPLAY CONN(*) shows it",
         )
     })?;
-    for clause in rest {
-        if clause.keyword != "EXTCONN" {
-            return Err(wrong(&clause, "not a keyword of STOP CONN").suggest(["EXTCONN"]));
-        }
-        if value(&clause)?.text.bytes().any(|digit| digit != b'0') {
-            return Err(wrong(
-                &clause,
-                "EXTCONN is zero for every connection; leave it out",
-            ));
-        }
+    if let Some(clause) = rest.among("STOP CONN", &["EXTCONN"])?.get("EXTCONN")
+        && value(clause)?.text.bytes().any(|digit| digit != b'0')
+    {
+        return Err(wrong(
+            clause,
+            "EXTCONN is zero for every connection; leave it out",
+        ));
     }
     Ok(Statement::StopConnection { id })
 }

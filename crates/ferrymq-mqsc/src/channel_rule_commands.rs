@@ -5,8 +5,8 @@ use ferrymq_objects::{
     is_channel_profile,
 };
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, Collector, choice, once, value, wrong};
+use crate::clauses::{Clauses, Collector, choice, once, required, value, word_of, wrong};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
 use crate::statement::{Statement, settable_words};
 
@@ -38,9 +38,7 @@ pub(crate) fn set_channel_rule(second: &Clause, rest: Clauses) -> Result<Stateme
             _ => attributes.push(clause),
         }
     }
-    let Some(rule_type) = found else {
-        return Err(SyntaxError::at(second.end, "", "TYPE is required"));
-    };
+    let rule_type = found.ok_or_else(|| required(second, "TYPE"))?;
     if rule_type == ChannelRuleType::BlockAddress && profile != "*" {
         let message = "TYPE(BLOCKADDR) applies to all channels: use CHLAUTH('*')";
         return Err(wrong(second, message));
@@ -71,14 +69,8 @@ pub(crate) fn refresh_security(second: &Clause, rest: Clauses) -> Result<Stateme
     if second.items.is_some() && value(second)?.text != "*" {
         return Err(wrong(second, "SECURITY takes * or nothing"));
     }
-    let mut found = None;
-    for clause in rest {
-        if clause.keyword != "TYPE" {
-            return Err(wrong(&clause, "not a keyword of REFRESH SECURITY").suggest(["TYPE"]));
-        }
-        let types = ["AUTHSERV", "CONNAUTH", "SSL"];
-        let chosen = choice(&clause, &types, core::convert::identity)?;
-        once(&mut found, &clause, chosen)?;
-    }
+    rest.only("REFRESH SECURITY", "TYPE", |it| {
+        word_of(it, &["AUTHSERV", "CONNAUTH", "SSL"])
+    })?;
     Ok(Statement::RefreshSecurity)
 }

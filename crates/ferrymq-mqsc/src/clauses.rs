@@ -1,12 +1,14 @@
 //! Reads the values of clauses. The parsers of all commands share it.
 
+use core::str::FromStr;
+
 use ferrymq_objects::{
-    AmqpChannel, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
-    KeptName, ObjectKind, RedeliveryPattern, flag_switched_off,
+    AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes, KeptName,
+    ObjectKind, RedeliveryPattern, flag_switched_off,
 };
 use ferrymq_types::{ChannelName, NameError, ObjectName, QueueName};
 
-use crate::SyntaxError;
+use crate::error::SyntaxError;
 use crate::lex::{Clause, Item};
 use crate::statement::Statement;
 
@@ -23,6 +25,26 @@ impl Iterator for Clauses {
 }
 
 impl Clauses {
+    /// Checks that only these keywords follow, each at most once.
+    pub(crate) fn among(
+        self,
+        command: &str,
+        keywords: &[&'static str],
+    ) -> Result<Given, SyntaxError> {
+        let mut given = Given(Vec::new());
+        for clause in self {
+            if !keywords.contains(&clause.keyword.as_str()) {
+                let error = wrong(&clause, format!("not a keyword of {command}"));
+                return Err(error.suggest(keywords.iter().copied()));
+            }
+            if given.get(&clause.keyword).is_some() {
+                return Err(repeated(&clause));
+            }
+            given.0.push(clause);
+        }
+        Ok(given)
+    }
+
     /// The value of the only keyword that `command` has, if it is given.
     pub(crate) fn only<T>(
         self,
@@ -30,16 +52,7 @@ impl Clauses {
         keyword: &'static str,
         read: impl Fn(&Clause) -> Result<T, SyntaxError>,
     ) -> Result<Option<T>, SyntaxError> {
-        let mut given = None;
-        for clause in self {
-            if clause.keyword != keyword {
-                return Err(
-                    wrong(&clause, format!("not a keyword of {command}")).suggest([keyword])
-                );
-            }
-            once(&mut given, &clause, read(&clause)?)?;
-        }
-        Ok(given)
+        self.among(command, &[keyword])?.read(keyword, read)
     }
 
     pub(crate) fn none_left(mut self) -> Result<(), SyntaxError> {
@@ -48,6 +61,45 @@ impl Clauses {
             Some(clause) => Err(wrong(&clause, "unexpected text after the command")),
         }
     }
+}
+
+/// The clauses of a command that has a fixed set of keywords.
+pub(crate) struct Given(Vec<Clause>);
+
+impl Given {
+    pub(crate) fn get(&self, keyword: &str) -> Option<&Clause> {
+        self.0.iter().find(|it| it.keyword == keyword)
+    }
+
+    /// The value of a keyword, if it is given.
+    pub(crate) fn read<T>(
+        &self,
+        keyword: &str,
+        read: impl FnOnce(&Clause) -> Result<T, SyntaxError>,
+    ) -> Result<Option<T>, SyntaxError> {
+        self.get(keyword).map(read).transpose()
+    }
+
+    /// The clause of one of two keywords that exclude each other.
+    pub(crate) fn either(&self, keywords: [&str; 2]) -> Result<Option<&Clause>, SyntaxError> {
+        let mut found = self
+            .0
+            .iter()
+            .filter(|it| keywords.contains(&it.keyword.as_str()));
+        match (found.next(), found.next()) {
+            (_, Some(second)) => Err(repeated(second)),
+            (first, None) => Ok(first),
+        }
+    }
+}
+
+pub(crate) fn repeated(clause: &Clause) -> SyntaxError {
+    wrong(clause, "given more than once")
+}
+
+/// The error of a command that lacks `what`. `noun` is its second clause.
+pub(crate) fn required(noun: &Clause, what: &str) -> SyntaxError {
+    SyntaxError::at(noun.end, "", format!("{what} is required"))
 }
 
 pub(crate) fn wrong(clause: &Clause, message: impl Into<String>) -> SyntaxError {
@@ -96,20 +148,21 @@ pub(crate) fn bad_name(item: &Item, error: &NameError) -> SyntaxError {
     SyntaxError::at(item.end, &item.text, error.to_string())
 }
 
-pub(crate) fn queue_name(clause: &Clause) -> Result<QueueName, SyntaxError> {
-    let item = value(clause)?;
-    QueueName::new(&item.text).map_err(|e| bad_name(item, &e))
+/// The one value of a clause, as text.
+pub(crate) fn text_of(clause: &Clause) -> Result<String, SyntaxError> {
+    Ok(value(clause)?.text.clone())
 }
 
-pub(crate) fn channel_name(clause: &Clause) -> Result<ChannelName, SyntaxError> {
+/// The one value of a clause, as the name of a queue, a channel or the like.
+pub(crate) fn name_of<N: FromStr<Err = NameError>>(clause: &Clause) -> Result<N, SyntaxError> {
     let item = value(clause)?;
-    ChannelName::new(&item.text).map_err(|e| bad_name(item, &e))
+    item.text.parse().map_err(|e| bad_name(item, &e))
 }
 
 /// The name of an object of the noun.
 pub(crate) fn object_name(noun: &str, clause: &Clause) -> Result<String, SyntaxError> {
     match noun {
-        "CHANNEL" => channel_name(clause).map(|n| n.to_string()),
+        "CHANNEL" => name_of::<ChannelName>(clause).map(|n| n.to_string()),
         "REDELIVERY" => redelivery_pattern(clause),
         _ => match noun_kind(noun) {
             Some(ObjectKind::Kept(kind)) => {
@@ -117,12 +170,8 @@ pub(crate) fn object_name(noun: &str, clause: &Clause) -> Result<String, SyntaxE
                 let name = KeptName::new(kind, &item.text).map_err(|e| bad_name(item, &e))?;
                 Ok(name.as_str().to_owned())
             }
-            Some(kind) if !kind.is_queue() => {
-                let item = value(clause)?;
-                let name = ObjectName::new(&item.text).map_err(|e| bad_name(item, &e))?;
-                Ok(name.to_string())
-            }
-            Some(_) | None => queue_name(clause).map(|n| n.to_string()),
+            Some(kind) if !kind.is_queue() => name_of::<ObjectName>(clause).map(|n| n.to_string()),
+            Some(_) | None => name_of::<QueueName>(clause).map(|n| n.to_string()),
         },
     }
 }
@@ -163,10 +212,15 @@ pub(crate) fn choice<T: Copy>(
         })
 }
 
+/// One of these words.
+pub(crate) fn word_of(clause: &Clause, all: &[&'static str]) -> Result<&'static str, SyntaxError> {
+    choice(clause, all, core::convert::identity)
+}
+
 /// Sets a slot that may be set once.
 pub(crate) fn once<T>(slot: &mut Option<T>, clause: &Clause, value: T) -> Result<(), SyntaxError> {
     if slot.is_some() {
-        return Err(wrong(clause, "given more than once"));
+        return Err(repeated(clause));
     }
     *slot = Some(value);
     Ok(())
@@ -182,57 +236,36 @@ pub(crate) fn noun_kind(noun: &str) -> Option<ObjectKind> {
     ObjectKind::from_type_word(noun).filter(|k| k.channel_type().is_none())
 }
 
-/// Types of channels that IBM MQ has and we do not.
-const OTHER_CHANNEL_TYPES: [&str; 1] = ["MQTT"];
-
 /// The values of `CHLTYPE`.
 pub(crate) fn channel_types() -> impl Iterator<Item = &'static str> {
     ObjectKind::ALL
         .into_iter()
         .filter_map(ObjectKind::channel_type)
-        .chain([AmqpChannel::TYPE])
 }
 
-pub(crate) enum ChannelType {
-    Kind(ObjectKind),
-    Amqp,
-    NotSupported(String),
-}
-
-pub(crate) fn channel_type(clause: &Clause) -> Result<ChannelType, SyntaxError> {
+/// The kind that `CHLTYPE` names. The inner error describes a type that only IBM MQ has.
+pub(crate) fn channel_type(clause: &Clause) -> Result<Result<ObjectKind, String>, SyntaxError> {
     let item = value(clause)?;
     let word = item.text.to_ascii_uppercase();
     if let Some(kind) = ObjectKind::from_type_word(&word).filter(|k| k.channel_type().is_some()) {
-        return Ok(ChannelType::Kind(kind));
+        return Ok(Ok(kind));
     }
-    if word == AmqpChannel::TYPE {
-        return Ok(ChannelType::Amqp);
-    }
-    if OTHER_CHANNEL_TYPES.contains(&word.as_str()) {
-        return Ok(ChannelType::NotSupported(format!("CHLTYPE({word})")));
+    if word == "MQTT" {
+        return Ok(Err(format!("CHLTYPE({word})")));
     }
     let words: Vec<&str> = channel_types().collect();
     let message = format!("not a channel type: expected {}", words.join(", "));
     Err(SyntaxError::at(item.end, &item.text, message).suggest(words))
 }
 
-/// Values that IBM MQ has and we do not, by keyword. Source: IBM MQ, "DEFINE CHANNEL", "DEFINE LISTENER".
-const OTHER_VALUES: [(&str, &[&str]); 1] =
-    [("TRPTYPE", &["DECNET", "LU62", "NETBIOS", "SPX", "UDP"])];
-
-/// The value of a clause, if it is one that IBM MQ has and we do not.
-fn other_value(clause: &Clause) -> Option<String> {
-    let given = value(clause).ok()?.text.to_ascii_uppercase();
-    let mut all = OTHER_VALUES.iter();
-    let (_, words) = all.find(|(keyword, _)| *keyword == clause.keyword)?;
-    words.contains(&given.as_str()).then_some(given)
-}
+/// Transports that IBM MQ has and we do not. Source: IBM MQ, "DEFINE CHANNEL", "DEFINE LISTENER".
+const OTHER_TRANSPORTS: [&str; 5] = ["DECNET", "LU62", "NETBIOS", "SPX", "UDP"];
 
 /// Collects attributes; remembers the first that we do not have.
 pub(crate) struct Collector {
-    pub(crate) attributes: Attributes,
-    pub(crate) not_supported: Option<String>,
-    pub(crate) of: String,
+    attributes: Attributes,
+    not_supported: Option<String>,
+    of: String,
 }
 
 impl Collector {
@@ -285,7 +318,8 @@ impl Collector {
                 let item = value(clause)?;
                 (spec.form.read(&item.text), item.end)
             };
-            match (read, other_value(clause)) {
+            let transport = (keyword == "TRPTYPE").then(|| word_of(clause, &OTHER_TRANSPORTS).ok());
+            match (read, transport.flatten()) {
                 (Ok(read), _) => read,
                 (Err(_), Some(word)) => {
                     let what = format!("{}({word}) of {}", spec.keyword, self.of);

@@ -1,16 +1,11 @@
 //! SUSPEND and RESUME QMGR, REFRESH and RESET CLUSTER, from words.
 
-use ferrymq_types::{ClusterName, QueueManagerName};
+use ferrymq_types::ClusterName;
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, bad_name, choice, no_value, once, queue_name, value, wrong, yes_no};
+use crate::clauses::{Clauses, name_of, no_value, required, text_of, value, word_of, yes_no};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
 use crate::statement::{ClusterNames, MemberName, Statement};
-
-fn cluster_name(clause: &Clause) -> Result<ClusterName, SyntaxError> {
-    let item = value(clause)?;
-    ClusterName::new(&item.text).map_err(|e| bad_name(item, &e))
-}
 
 /// Source: IBM MQ, "SUSPEND QMGR", "RESUME QMGR".
 pub(crate) fn suspension(
@@ -19,44 +14,29 @@ pub(crate) fn suspension(
     rest: Clauses,
 ) -> Result<Statement, SyntaxError> {
     no_value(second)?;
-    let (mut clusters, mut force) = (None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "CLUSTER" => {
-                let name = ClusterNames::One(cluster_name(&clause)?);
-                once(&mut clusters, &clause, name)?;
-            }
-            "CLUSNL" => {
-                let list = ClusterNames::List(queue_name(&clause)?);
-                once(&mut clusters, &clause, list)?;
-            }
-            "MODE" if suspend => {
-                let mode = choice(&clause, &["QUIESCE", "FORCE"], core::convert::identity)?;
-                once(&mut force, &clause, mode == "FORCE")?;
-            }
-            _ => {
-                let words: &[&str] = if suspend {
-                    &["CLUSTER", "CLUSNL", "MODE"]
-                } else {
-                    &["CLUSTER", "CLUSNL"]
-                };
-                let error = wrong(&clause, "not a keyword of this command");
-                return Err(error.suggest(words.iter().copied()));
-            }
-        }
-    }
-    let missing = || SyntaxError::at(second.end, "", "CLUSTER or CLUSNL is required");
+    let keywords: &[&str] = if suspend {
+        &["CLUSTER", "CLUSNL", "MODE"]
+    } else {
+        &["CLUSTER", "CLUSNL"]
+    };
+    let given = rest.among("this command", keywords)?;
+    let mode = given.read("MODE", |it| word_of(it, &["QUIESCE", "FORCE"]))?;
+    let clusters = match given.either(["CLUSTER", "CLUSNL"])? {
+        Some(clause) if clause.keyword == "CLUSTER" => ClusterNames::One(name_of(clause)?),
+        Some(clause) => ClusterNames::List(name_of(clause)?),
+        None => return Err(required(second, "CLUSTER or CLUSNL")),
+    };
     Ok(Statement::Suspension {
         suspend,
-        clusters: clusters.ok_or_else(missing)?,
-        force: force.unwrap_or(false),
+        clusters,
+        force: mode == Some("FORCE"),
     })
 }
 
 /// Source: IBM MQ, "REFRESH CLUSTER".
 pub(crate) fn refresh_cluster(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     if value(second)?.text != "*" {
-        cluster_name(second)?;
+        name_of::<ClusterName>(second)?;
     }
     rest.only("REFRESH CLUSTER", "REPOS", yes_no)?;
     Ok(Statement::RefreshCluster)
@@ -67,35 +47,20 @@ pub(crate) fn remove_from_cluster(
     second: &Clause,
     rest: Clauses,
 ) -> Result<Statement, SyntaxError> {
-    let cluster = cluster_name(second)?;
-    let (mut action, mut member, mut queues) = (None, None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "ACTION" => {
-                let chosen = choice(&clause, &["FORCEREMOVE"], core::convert::identity)?;
-                once(&mut action, &clause, chosen)?;
-            }
-            "QMNAME" => {
-                let item = value(&clause)?;
-                let name = QueueManagerName::new(&item.text).map_err(|e| bad_name(item, &e))?;
-                once(&mut member, &clause, MemberName::Name(name))?;
-            }
-            "QMID" => {
-                let id = MemberName::Id(value(&clause)?.text.clone());
-                once(&mut member, &clause, id)?;
-            }
-            "QUEUES" => once(&mut queues, &clause, yes_no(&clause)?)?,
-            _ => {
-                let words = ["ACTION", "QMID", "QMNAME", "QUEUES"];
-                return Err(wrong(&clause, "not a keyword of RESET CLUSTER").suggest(words));
-            }
-        }
-    }
+    let cluster = name_of(second)?;
+    let given = rest.among("RESET CLUSTER", &["ACTION", "QMID", "QMNAME", "QUEUES"])?;
+    let queues = given.read("QUEUES", yes_no)?.unwrap_or(false);
     let missing = |what| SyntaxError::at(second.end, "", format!("RESET CLUSTER needs {what}"));
+    let action = given.read("ACTION", |it| word_of(it, &["FORCEREMOVE"]))?;
     action.ok_or_else(|| missing("ACTION(FORCEREMOVE)"))?;
+    let member = match given.either(["QMNAME", "QMID"])? {
+        Some(clause) if clause.keyword == "QMNAME" => MemberName::Name(name_of(clause)?),
+        Some(clause) => MemberName::Id(text_of(clause)?),
+        None => return Err(missing("QMNAME or QMID")),
+    };
     Ok(Statement::RemoveFromCluster {
         cluster,
-        member: member.ok_or_else(|| missing("QMNAME or QMID"))?,
-        queues: queues.unwrap_or(false),
+        member,
+        queues,
     })
 }

@@ -1,16 +1,14 @@
 //! DISPLAY QCLUSTER and CLUSQMGR: what a queue manager knows of others in its clusters.
 
+use ferrymq_objects::status::ChannelState;
 use ferrymq_objects::{
-    AttributeProblem, AttributeValue, Channel, ClusterMember, ClusterQueue, QueueManager,
-    any_channel_attribute, any_queue_attribute, mqsc_date, mqsc_time,
+    AttributeValue, Channel, ClusterMember, ClusterQueue, QueueManager, mqsc_date, mqsc_time,
 };
 use ferrymq_types::Timestamp;
 
 use crate::found::{Found, text, word};
-use crate::holds::Diagnosis;
 use crate::statement::Pattern;
-use crate::status::{ChannelState, RuntimeStatus};
-use crate::status_row::{Shown, of_spec, plain};
+use crate::status::RuntimeStatus;
 
 /// What is shown of a queue at another queue manager, besides where it is.
 const QUEUE_ATTRIBUTES: [&str; 12] = [
@@ -19,52 +17,13 @@ const QUEUE_ATTRIBUTES: [&str; 12] = [
 ];
 
 /// Where a queue is and since when: words of cluster queues alone.
-const QUEUE_PLACE: [&str; 5] = ["CLUSDATE", "CLUSQMGR", "CLUSQT", "CLUSTIME", "QMID"];
+pub(crate) const QUEUE_PLACE: [&str; 5] = ["CLUSDATE", "CLUSQMGR", "CLUSQT", "CLUSTIME", "QMID"];
 
 /// What of a member is no attribute of its channel.
-const MEMBER: [&str; 12] = [
+pub(crate) const MEMBER: [&str; 12] = [
     "CHANNEL", "CLUSDATE", "CLUSQMGR", "CLUSTER", "CLUSTIME", "DEFTYPE", "QMID", "QMTYPE",
     "STATUS", "SUSPEND", "VERSION", "XMITQ",
 ];
-
-fn one_of(words: &[&'static str], word: &str) -> Option<Shown> {
-    let found = words.iter().find(|w| **w == word)?;
-    Some(plain(found, false))
-}
-
-/// The attribute that `word` means in `DISPLAY QCLUSTER`.
-pub(crate) fn queue_shown(word: &str) -> Result<Shown, AttributeProblem> {
-    match word {
-        "QUEUE" => Ok(plain("QUEUE", false)),
-        "TYPE" | "QTYPE" => Ok(plain("TYPE", false)),
-        other => match one_of(&QUEUE_PLACE, other) {
-            Some(found) => Ok(found),
-            None => any_queue_attribute(other).map(of_spec),
-        },
-    }
-}
-
-/// The attribute that `word` means in `DISPLAY CLUSQMGR`.
-pub(crate) fn member_shown(word: &str) -> Result<Shown, AttributeProblem> {
-    match one_of(&MEMBER, word) {
-        Some(found) => Ok(found),
-        None => any_channel_attribute(word).map(of_spec),
-    }
-}
-
-/// Every word of the two, for suggestions.
-pub(crate) fn queue_words() -> Vec<&'static str> {
-    [
-        &QUEUE_ATTRIBUTES[..],
-        &QUEUE_PLACE[..],
-        &["CLUSTER", "TYPE"],
-    ]
-    .concat()
-}
-
-pub(crate) fn member_words() -> Vec<&'static str> {
-    MEMBER.to_vec()
-}
 
 fn dates(keywords: [&'static str; 2], of: Timestamp) -> [(&'static str, AttributeValue); 2] {
     let [date, time] = keywords;
@@ -108,11 +67,10 @@ pub(crate) fn members(
     queue_manager: &QueueManager,
     name: &Pattern,
     status: &RuntimeStatus,
-    diagnosis: &Diagnosis,
 ) -> Vec<Found> {
     let all = queue_manager.clusters.members.iter();
     all.filter(|m| name.matches(m.queue_manager.as_str()))
-        .map(|m| member(m, status, diagnosis))
+        .map(|m| member(m, status))
         .collect()
 }
 
@@ -122,14 +80,14 @@ fn version(release: &str) -> String {
     Vec::from_iter(parts.map(|part| format!("{part:0>2}"))).concat()
 }
 
-fn member(member: &ClusterMember, status: &RuntimeStatus, diagnosis: &Diagnosis) -> Found {
-    let release = diagnosis.releases.get(&member.queue_manager);
+fn member(member: &ClusterMember, status: &RuntimeStatus) -> Found {
+    let release = status.releases.get(&member.queue_manager);
     let name = member.channel_name();
     let state = status
         .channels
         .iter()
-        .find(|c| c.name == *name)
-        .map_or(ChannelState::Inactive, |c| c.state);
+        .find(|c| c.status.channel == *name)
+        .map_or(ChannelState::Inactive, |c| c.status.state);
     // How the channel came to be.
     let definition = match (member.is_local, member.is_defined) {
         (true, _) => "CLUSRCVR",
@@ -149,7 +107,7 @@ fn member(member: &ClusterMember, status: &RuntimeStatus, diagnosis: &Diagnosis)
         ("QMID", text(&member.id_text)),
         // Each knows everything of the cluster.
         ("QMTYPE", word("REPOS")),
-        ("STATUS", word(state.word())),
+        ("STATUS", word(state.as_str())),
         (
             "SUSPEND",
             word(if member.is_suspended { "YES" } else { "NO" }),

@@ -1,8 +1,8 @@
 //! What can follow the beginning of a command, for those who type it.
 
 use ferrymq_objects::{
-    AmqpChannel, AttributeForm, AttributeSpec, Authority, AuthorityObject, ChannelRuleType,
-    ObjectKind, RuleChange, channel_rule_attributes, flag_word, queue_manager_attributes,
+    AttributeForm, AttributeSpec, Authority, AuthorityObject, ChannelRuleType, ObjectKind,
+    RuleChange, channel_rule_attributes, flag_word, queue_manager_attributes,
 };
 
 use crate::clauses::{channel_types, noun_kind};
@@ -199,9 +199,6 @@ fn named(noun: &str) -> Candidate {
 fn attributes(noun: &str, typed: &Typed<'_>) -> Vec<&'static AttributeSpec> {
     match noun {
         "QMGR" => queue_manager_attributes().collect(),
-        "CHANNEL" if typed.value("CHLTYPE").as_deref() == Some(AmqpChannel::TYPE) => {
-            AmqpChannel::attributes()
-        }
         "CHANNEL" => {
             let of_type = typed.value("CHLTYPE");
             let kind = of_type.and_then(|t| ObjectKind::from_type_word(&t));

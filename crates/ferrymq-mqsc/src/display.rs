@@ -1,22 +1,26 @@
 //! What DISPLAY finds.
 
+use crate::holds::HOLD_STATUS;
+use ferrymq_objects::status::{ChannelState, QueueStatistics};
 use ferrymq_objects::{
     AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, ObjectKind, Queue,
     QueueManager,
 };
-use ferrymq_types::QueueName;
+use ferrymq_types::{QueueName, Timestamp};
 
+use crate::application_display::applications;
 use crate::cluster_display;
 use crate::display_table::{
-    CHANNEL_STATUS, QUEUE_RUNTIME, QUEUE_STATUS, RESET_SEQUENCE, SERVER_CONNECTION_STATUS,
+    CHANNEL_STATUS, MESSAGES_AVAILABLE, QUEUE_RUNTIME, QUEUE_STATUS, RESET_SEQUENCE,
+    SERVER_CONNECTION_STATUS,
 };
-use crate::found::{DisplayedObject, Found, choose, kept, selected, text, word};
-use crate::holds::Diagnosis;
+use crate::found::{DisplayedObject, Found, choose, kept, keyed, selected, text, word};
+use crate::redelivery_preview::effective;
 use crate::runtime_display::{
     connection_handles, connections, listener_statuses, queue_handles, queue_manager_status,
 };
-use crate::statement::{AuthorityQuery, Display, DisplayNoun, Pattern, Requested, StatusView};
-use crate::status::{ChannelState, ChannelStatus, QueueStatus, RuntimeStatus};
+use crate::statement::{AuthorityQuery, Display, DisplayNoun, Pattern, StatusView};
+use crate::status::{ChannelInstance, RuntimeStatus};
 use crate::status_row::shown;
 use crate::topic_display::{subscription_statuses, subscriptions, topic_status};
 
@@ -29,17 +33,6 @@ pub fn display(
     queue_manager: &QueueManager,
     status: &RuntimeStatus,
 ) -> Vec<DisplayedObject> {
-    display_diagnosed(display, queue_manager, status, &Diagnosis::default())
-}
-
-/// As [`display`], with the holds and errors of channels.
-#[must_use]
-pub fn display_diagnosed(
-    display: &Display,
-    queue_manager: &QueueManager,
-    status: &RuntimeStatus,
-    diagnosis: &Diagnosis,
-) -> Vec<DisplayedObject> {
     let found = match display.noun {
         DisplayNoun::Queue { kind } => queues(display, kind, queue_manager, status),
         DisplayNoun::ClusterQueue { own } => {
@@ -50,7 +43,7 @@ pub fn display_diagnosed(
             found
         }
         DisplayNoun::ClusterQueueManager => {
-            cluster_display::members(queue_manager, &display.name, status, diagnosis)
+            cluster_display::members(queue_manager, &display.name, status)
         }
         DisplayNoun::Channel { kind } => {
             let of_clients = queue_manager.kept.values().filter(|o| {
@@ -61,7 +54,7 @@ pub fn display_diagnosed(
             queue_manager
                 .channels
                 .values()
-                .filter(|c| kind.is_none_or(|k| c.type_word() == k.type_word()))
+                .filter(|c| kind.is_none_or(|k| c.kind() == k))
                 .filter(|c| display.name.matches(c.base().name.as_str()))
                 .map(|c| channel(c, status))
                 .chain(of_clients.map(kept))
@@ -78,7 +71,7 @@ pub fn display_diagnosed(
             })
             .collect(),
         DisplayNoun::Redelivery { effective: true } => {
-            return effective(display, queue_manager).into_iter().collect();
+            return Vec::from_iter(effective(&display.name.to_string(), queue_manager));
         }
         DisplayNoun::Redelivery { effective: false } => queue_manager
             .redelivery
@@ -111,7 +104,9 @@ pub fn display_diagnosed(
         DisplayNoun::QueueManagerStatus => {
             vec![queue_manager_status(queue_manager, &status.queue_manager)]
         }
-        DisplayNoun::Connection if display.is_application_status() => Vec::new(),
+        DisplayNoun::ApplicationStatus { view } => {
+            applications(display, view, &status.applications)
+        }
         DisplayNoun::Connection => connections(display, &status.queue_manager),
         DisplayNoun::ConnectionHandles => connection_handles(display, &status.queue_manager),
         DisplayNoun::QueueHandles => queue_handles(display, queue_manager, &status.queue_manager),
@@ -142,11 +137,9 @@ pub fn display_diagnosed(
             .queues
             .values()
             .filter(|q| display.name.matches(q.base().name.as_str()))
-            .filter_map(|q| queue_status(q, status, diagnosis))
+            .filter_map(|q| queue_status(q, status))
             .collect(),
-        DisplayNoun::ChannelStatus { view } => {
-            channel_statuses(display, view, queue_manager, status, diagnosis)
-        }
+        DisplayNoun::ChannelStatus { view } => channel_statuses(display, view, status),
     };
     selected(display, found)
 }
@@ -164,19 +157,9 @@ fn queues(
         .collect()
 }
 
-fn effective(display: &Display, queue_manager: &QueueManager) -> Option<DisplayedObject> {
-    let Pattern::Exact(name) = &display.name else {
-        return None;
-    };
-    crate::redelivery_preview::effective(name, queue_manager)
-}
-
-fn status_of(queue: &Queue, status: &RuntimeStatus) -> QueueStatus {
-    status
-        .queues
-        .get(&queue.base().name)
-        .copied()
-        .unwrap_or_default()
+fn status_of(queue: &Queue, status: &RuntimeStatus) -> (QueueStatistics, Timestamp) {
+    let found = status.queues.get(&queue.base().name);
+    (found.cloned().unwrap_or_default(), status.now)
 }
 
 fn queue(queue: &Queue, status: &RuntimeStatus) -> Found {
@@ -184,7 +167,7 @@ fn queue(queue: &Queue, status: &RuntimeStatus) -> Found {
     if let Queue::Local(_) = queue {
         let now = status_of(queue, status);
         // The queue manager switched it off itself.
-        if now.trigger_used
+        if now.0.trigger_used
             && let Some((_, trigger)) = rest.iter_mut().find(|(k, _)| *k == "TRIGGER")
         {
             *trigger = AttributeValue::Flag(false);
@@ -207,10 +190,17 @@ fn queue(queue: &Queue, status: &RuntimeStatus) -> Found {
     }
 }
 
+const fn serves_applications(kind: ObjectKind) -> bool {
+    matches!(
+        kind,
+        ObjectKind::ServerConnectionChannel | ObjectKind::AmqpChannel
+    )
+}
+
 fn channel(channel: &Channel, status: &RuntimeStatus) -> Found {
     let mut rest = channel.displayed();
-    rest.retain(|(keyword, _)| *keyword != "CHLTYPE");
-    if channel.kind() != ObjectKind::ServerConnectionChannel {
+
+    if !serves_applications(channel.kind()) {
         let number = status.resets.get(&channel.base().name);
         let shown = number.map_or_else(|| word("NO"), |n| AttributeValue::number(*n));
         rest.push((RESET_SEQUENCE, shown));
@@ -265,12 +255,13 @@ pub fn display_authorities(
     found
 }
 
-fn queue_status(queue: &Queue, status: &RuntimeStatus, diagnosis: &Diagnosis) -> Option<Found> {
+fn queue_status(queue: &Queue, status: &RuntimeStatus) -> Option<Found> {
     let Queue::Local(_) = queue else {
         return None;
     };
     let mut rest = shown(QUEUE_STATUS, &status_of(queue, status));
-    rest.extend(diagnosis.of_queue(&queue.base().name));
+    let hold = status.diagnosis.queues.get(&queue.base().name);
+    rest.extend(hold.into_iter().flat_map(|it| shown(HOLD_STATUS, it)));
     Some(Found {
         heading: "AMQ8450I: Display queue status details.",
         keys: vec![
@@ -295,53 +286,42 @@ fn channel_rule(rule: &ChannelRule) -> Found {
 /// A channel authentication record with everything that there is to show.
 #[must_use]
 pub fn displayed_rule(rule: &ChannelRule) -> DisplayedObject {
-    let all = Display {
-        noun: DisplayNoun::ChannelRule { rule_type: None },
-        name: Pattern::Exact(rule.profile.clone()),
-        filter: None,
-        requested: Requested::All,
-        connection_name: None,
-        transmission_queue: None,
-        missing: Vec::new(),
-    };
+    let noun = DisplayNoun::ChannelRule { rule_type: None };
+    let all = Display::all_of(noun, Pattern::Exact(rule.profile.clone()));
     choose(&all, channel_rule(rule))
 }
 
-fn channel_statuses(
-    display: &Display,
-    view: StatusView,
-    queue_manager: &QueueManager,
-    status: &RuntimeStatus,
-    diagnosis: &Diagnosis,
-) -> Vec<Found> {
+fn channel_statuses(display: &Display, view: StatusView, runtime: &RuntimeStatus) -> Vec<Found> {
     let wanted = |value: &Option<String>, has: &str| {
         value.as_ref().is_none_or(|v| Pattern::new(v).matches(has))
     };
-    let transmission_queue = |s: &ChannelStatus| {
-        s.transmission_queue
-            .as_ref()
-            .map_or("", AsRef::as_ref)
-            .to_owned()
-    };
-    status
-        .channels
-        .iter()
-        .filter(|s| {
-            view == StatusView::Saved
-                || s.state != ChannelState::Inactive
-                || diagnosis.channels.contains_key(&s.name)
-        })
-        .filter(|s| display.name.matches(s.name.as_str()))
-        .filter(|s| wanted(&display.connection_name, &s.connection_name))
-        .filter(|s| wanted(&display.transmission_queue, &transmission_queue(s)))
-        .map(|s| {
-            let mut found = channel_status(s, view, queue_manager);
+    let mut all = Vec::new();
+    for instance in &runtime.channels {
+        let status = &instance.status;
+        let (queue, hold) = (
+            status.transmission_queue.as_ref(),
+            runtime.diagnosis.channels.get(&status.channel),
+        );
+        if (view == StatusView::Saved || status.state != ChannelState::Inactive || hold.is_some())
+            && display.name.matches(status.channel.as_str())
+            && wanted(&display.connection_name, &status.connection_name)
+            && wanted(&display.transmission_queue, queue.map_or("", AsRef::as_ref))
+        {
+            let mut found = channel_status(instance, view);
             if view == StatusView::Current {
-                found.rest.extend(diagnosis.of_channel(s));
+                let waiting = queue.and_then(|it| runtime.queues.get(it));
+                let available = waiting.map(|it| it.depth.saturating_sub(it.uncommitted));
+                found
+                    .rest
+                    .extend(available.map(|it| (MESSAGES_AVAILABLE, AttributeValue::Number(it))));
+                found
+                    .rest
+                    .extend(hold.into_iter().flat_map(|it| shown(HOLD_STATUS, it)));
             }
-            found
-        })
-        .collect()
+            all.push(found);
+        }
+    }
+    all
 }
 
 /// The keywords that every row of CHSTATUS has.
@@ -350,38 +330,32 @@ const SAVED_KEYS: [&str; 3] = ["CONNAME", "RQMNAME", "XMITQ"];
 /// All that the short form has.
 const SHORT_KEYS: [&str; 2] = ["CONNAME", "STATUS"];
 
-fn channel_status(status: &ChannelStatus, view: StatusView, queue_manager: &QueueManager) -> Found {
+fn channel_status(instance: &ChannelInstance, view: StatusView) -> Found {
     let keys: &[&str] = match view {
         StatusView::Current => &CURRENT_KEYS,
         StatusView::Saved => &SAVED_KEYS,
         StatusView::Short => &SHORT_KEYS,
     };
-    let key = |keyword: &str| keys.contains(&keyword);
-    let is_connection = status.channel_type == ObjectKind::ServerConnectionChannel;
+
+    let is_connection = serves_applications(instance.channel_type);
     let rows = CHANNEL_STATUS
         .iter()
         .filter(|r| !is_connection || SERVER_CONNECTION_STATUS.contains(&r.keyword))
         .filter(|r| match view {
             StatusView::Current => true,
             StatusView::Saved => r.saved,
-            StatusView::Short => key(r.keyword),
+            StatusView::Short => keys.contains(&r.keyword),
         })
-        .filter_map(|r| Some((r.keyword, (r.get)(status)?)));
-    let (of_key, rest): (Vec<_>, Vec<_>) = rows.partition(|(k, _)| key(k));
-    let defined = queue_manager
-        .channels
-        .get(&status.name)
-        .filter(|c| c.kind() == status.channel_type);
-    let of_type = defined.map_or(status.channel_type.type_word(), Channel::type_word);
-    let mut keys = vec![
-        ("CHANNEL", text(status.name.as_str())),
-        ("CHLTYPE", word(of_type)),
+        .filter_map(|r| Some((r.keyword, (r.get)(instance)?)));
+    let first = vec![
+        ("CHANNEL", text(instance.status.channel.as_str())),
+        ("CHLTYPE", word(instance.channel_type.type_word())),
+        (view.word(), AttributeValue::Flag(true)),
     ];
-    keys.push((view.word(), AttributeValue::Flag(true)));
-    keys.extend(of_key);
-    Found {
-        heading: "AMQ8417I: Display Channel Status details.",
+    keyed(
+        "AMQ8417I: Display Channel Status details.",
+        first,
         keys,
-        rest,
-    }
+        rows.collect(),
+    )
 }

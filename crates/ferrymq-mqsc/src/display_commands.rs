@@ -1,25 +1,23 @@
 //! DISPLAY, from words.
 
-use ferrymq_objects::{
-    AmqpChannel, AttributeForm, AttributeProblem, KeptKind, ObjectKind, RedeliveryPattern,
-};
+use ferrymq_objects::{AttributeForm, AttributeProblem, KeptKind, ObjectKind, RedeliveryPattern};
 use ferrymq_types::QueueName;
 
-use crate::application_display::ApplicationView;
 use crate::channel_rule_commands::{profile, rule_type};
 use crate::clauses::{
-    ChannelType, Clauses, bad_name, channel_name, channel_type, choice, no_value, noun_kind, once,
-    queue_kind, queue_name, redelivery_pattern, value, wrong,
+    Clauses, bad_name, channel_type, choice, name_of, no_value, noun_kind, once, queue_kind,
+    redelivery_pattern, repeated, text_of, value, word_of, wrong,
 };
+use crate::display_groups;
 use crate::display_table::{shown, shown_words};
+use crate::error::SyntaxError;
 use crate::lex::{Clause, Item};
 use crate::statement::{
-    ChannelCheck, Display, DisplayNoun, Filter, FilterValue, Operator, Pattern, Requested,
-    Statement, StatusView, TopicView,
+    ApplicationView, ChannelCheck, Display, DisplayNoun, Filter, FilterValue, Operator, Pattern,
+    Requested, Statement, StatusView, TopicView,
 };
-use crate::status_row::Shown;
 use crate::topic_commands::topic_string;
-use crate::{SyntaxError, display_groups, words};
+use crate::words;
 
 /// A pattern for names of queues, or the beginning of such patterns with a `*` behind it.
 fn patterns(clause: &Clause) -> Result<Pattern, SyntaxError> {
@@ -57,35 +55,13 @@ struct DisplayParts {
     not_supported: Option<String>,
     missing: Vec<String>,
     grouped: Vec<&'static str>,
-    matching: Option<Matching>,
+    /// `MATCH` of `DISPLAY CHLAUTH`.
+    matching: Option<&'static str>,
     check: ChannelCheck,
     /// The queue of `EFFECTIVE`.
     effective: Option<String>,
-    /// Where `CHLTYPE(AMQP)` ends, if it is given.
+    /// Where `CHLTYPE(AMQP)` of `DISPLAY CHSTATUS` ends, if it is given.
     amqp: Option<usize>,
-    /// Set for `APSTATUS`.
-    applications: Option<ApplicationView>,
-}
-
-/// `MATCH` of `DISPLAY CHLAUTH`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Matching {
-    Generic,
-    Exact,
-    RunCheck,
-}
-
-impl Matching {
-    const ALL: [Self; 4] = [Self::Generic, Self::Generic, Self::Exact, Self::RunCheck];
-    /// Every word with what it means; `ALL` is what is shown without one.
-    const WORDS: [&'static str; 4] = ["GENERIC", "ALL", "EXACT", "RUNCHECK"];
-
-    fn read(clause: &Clause) -> Result<Self, SyntaxError> {
-        let chosen = choice(clause, &Self::WORDS, core::convert::identity)?;
-        let place = Self::WORDS.iter().position(|w| *w == chosen);
-        let found = place.and_then(|at| Self::ALL.get(at));
-        Ok(found.copied().unwrap_or(Self::Generic))
-    }
 }
 
 /// What a noun shows.
@@ -108,7 +84,10 @@ pub(crate) fn display_noun(noun: &str) -> DisplayNoun {
         },
         "SBSTATUS" => DisplayNoun::SubscriptionStatus,
         "QMSTATUS" => DisplayNoun::QueueManagerStatus,
-        "CONN" | "APSTATUS" => DisplayNoun::Connection,
+        "CONN" => DisplayNoun::Connection,
+        "APSTATUS" => DisplayNoun::ApplicationStatus {
+            view: ApplicationView::Application,
+        },
         "LSSTATUS" => DisplayNoun::ListenerStatus,
         other => match noun_kind(other) {
             Some(ObjectKind::Kept(kind)) => DisplayNoun::Kept {
@@ -142,14 +121,12 @@ pub(crate) fn display(
         pattern(second)?
     };
     let clauses: Vec<Clause> = rest.collect();
-    let applications = (noun == "APSTATUS").then(|| application_view(&clauses));
-    let applications = applications.transpose()?;
     let mut parts = DisplayParts {
-        noun: of_handles(display_noun, &clauses).unwrap_or(display_noun),
+        noun: with_type(display_noun, &clauses)?,
         filter: None,
         all: None,
         requested: Vec::new(),
-        connection_name: applications.map(|view| view.word().to_owned()),
+        connection_name: None,
         transmission_queue: None,
         view: None,
         typed: None,
@@ -160,31 +137,27 @@ pub(crate) fn display(
         check: ChannelCheck::default(),
         effective: None,
         amqp: None,
-        applications,
     };
     for clause in &clauses {
         parts.read(noun, clause)?;
     }
     parts.expand_groups();
     parts.select_amqp(&name)?;
+
     if let Some(what) = parts.not_supported {
         return Ok(Statement::NotSupported { what });
     }
     if let Some(queue) = parts.effective {
-        return Ok(Statement::Display(Display {
-            noun: DisplayNoun::Redelivery { effective: true },
-            name: Pattern::Exact(queue),
-            filter: None,
-            requested: Requested::All,
-            connection_name: None,
-            transmission_queue: None,
-            missing: Vec::new(),
-        }));
+        let noun = DisplayNoun::Redelivery { effective: true };
+        return Ok(Statement::Display(Display::all_of(
+            noun,
+            Pattern::Exact(queue),
+        )));
     }
     let name = match parts.matching {
-        Some(Matching::RunCheck) => return check_channel(second, parts.check),
-        Some(Matching::Exact) => Pattern::Exact(value(second)?.text.clone()),
-        Some(Matching::Generic) | None => name,
+        Some("RUNCHECK") => return check_channel(second, parts.check),
+        Some("EXACT") => Pattern::Exact(text_of(second)?),
+        Some(_) | None => name,
     };
     Ok(Statement::Display(Display {
         noun: parts.noun,
@@ -204,35 +177,35 @@ pub(crate) fn display(
     }))
 }
 
-/// `TYPE` of `DISPLAY APSTATUS`. It decides which attributes exist, so it is read first.
-fn application_view(clauses: &[Clause]) -> Result<ApplicationView, SyntaxError> {
-    let mut types = clauses.iter().filter(|c| c.keyword == "TYPE");
-    match types.find(|c| c.items.is_some()) {
-        Some(clause) => choice(clause, &ApplicationView::ALL, ApplicationView::word),
-        None => Ok(ApplicationView::Application),
-    }
-}
-
-/// What `TYPE(HANDLE)` makes of a noun: other attributes, so it is looked for first.
-fn of_handles(noun: DisplayNoun, clauses: &[Clause]) -> Option<DisplayNoun> {
-    let handles = if noun == DisplayNoun::QueueStatus {
+/// What `TYPE` makes of a noun whose attributes depend on it. It is read before them.
+fn with_type(noun: DisplayNoun, clauses: &[Clause]) -> Result<DisplayNoun, SyntaxError> {
+    let Some(clause) = clauses
+        .iter()
+        .find(|c| c.keyword == "TYPE" && c.items.is_some())
+    else {
+        return Ok(noun);
+    };
+    Ok(if let DisplayNoun::ApplicationStatus { .. } = noun {
+        let view = choice(clause, &ApplicationView::ALL, ApplicationView::word)?;
+        DisplayNoun::ApplicationStatus { view }
+    } else if let DisplayNoun::TopicStatus { .. } = noun {
+        let view = choice(clause, &TopicView::ALL, TopicView::word)?;
+        DisplayNoun::TopicStatus { view }
+    } else if noun == DisplayNoun::QueueStatus && word_of(clause, &["QUEUE", "HANDLE"])? == "HANDLE"
+    {
         DisplayNoun::QueueHandles
-    } else if noun == DisplayNoun::Connection {
+    } else if noun == DisplayNoun::Connection
+        && word_of(clause, &["CONN", "HANDLE", "ALL"])? == "HANDLE"
+    {
         DisplayNoun::ConnectionHandles
     } else {
-        return None;
-    };
-    let mut types = clauses.iter().filter(|c| c.keyword == "TYPE");
-    let of_type = types.find_map(|c| value(c).ok())?;
-    of_type
-        .text
-        .eq_ignore_ascii_case("HANDLE")
-        .then_some(handles)
+        noun
+    })
 }
 
 /// `DISPLAY CHLAUTH(channel) MATCH(RUNCHECK)`: what would happen to this partner.
 fn check_channel(second: &Clause, check: ChannelCheck) -> Result<Statement, SyntaxError> {
-    let channel = channel_name(second)?;
+    let channel = name_of(second)?;
     let missing = |what: &str| {
         let message = format!("MATCH(RUNCHECK) needs {what}");
         Err(SyntaxError::at(second.end, "", message))
@@ -247,20 +220,6 @@ fn check_channel(second: &Clause, check: ChannelCheck) -> Result<Statement, Synt
 }
 
 impl DisplayParts {
-    fn shown(&self, keyword: &str) -> Result<Shown, AttributeProblem> {
-        match self.applications {
-            Some(view) => view.shown(keyword),
-            None => shown(self.noun, keyword),
-        }
-    }
-
-    fn shown_words(&self) -> Vec<&'static str> {
-        match self.applications {
-            Some(view) => [&["ALL", "TYPE", "WHERE"][..], view.keywords()].concat(),
-            None => shown_words(self.noun),
-        }
-    }
-
     fn read_rule(&mut self, clause: &Clause) -> Result<(), SyntaxError> {
         match clause.keyword.as_str() {
             "TYPE" => {
@@ -271,7 +230,10 @@ impl DisplayParts {
                 }
                 return Ok(());
             }
-            "MATCH" => return once(&mut self.matching, clause, Matching::read(clause)?),
+            "MATCH" => {
+                let matching = word_of(clause, &["GENERIC", "ALL", "EXACT", "RUNCHECK"])?;
+                return once(&mut self.matching, clause, matching);
+            }
             _ => {}
         }
         let slot = match clause.keyword.as_str() {
@@ -294,12 +256,19 @@ impl DisplayParts {
                 Err(wrong(clause, format!("{noun} takes no WHERE")))
             }
             (_, "WHERE") => self.read_filter(noun, clause),
-            (_, "TYPE") if valued && self.applications.is_some() => {
-                once(&mut self.typed, clause, ())
-            }
+            // `with_type` has read it.
+            (
+                DisplayNoun::ApplicationStatus { .. }
+                | DisplayNoun::TopicStatus { .. }
+                | DisplayNoun::Connection
+                | DisplayNoun::ConnectionHandles
+                | DisplayNoun::QueueStatus
+                | DisplayNoun::QueueHandles,
+                "TYPE",
+            ) if valued => once(&mut self.typed, clause, ()),
             (DisplayNoun::ChannelRule { .. }, _) if valued => self.read_rule(clause),
             (DisplayNoun::Redelivery { .. }, "EFFECTIVE") if valued => {
-                let queue = queue_name(clause)?.to_string();
+                let queue = name_of::<QueueName>(clause)?.to_string();
                 once(&mut self.effective, clause, queue)
             }
             (DisplayNoun::Queue { .. }, "TYPE" | "QTYPE") if valued => self.read_queue_type(clause),
@@ -319,38 +288,19 @@ impl DisplayParts {
                     return Ok(());
                 }
                 match channel_type(clause)? {
-                    ChannelType::Kind(kind) => {
-                        self.noun = DisplayNoun::Channel { kind: Some(kind) }
-                    }
-                    ChannelType::Amqp => self.amqp = Some(clause.end),
-                    ChannelType::NotSupported(what) => {
-                        self.not_supported.get_or_insert(what);
-                    }
+                    Ok(kind) => self.noun = DisplayNoun::Channel { kind: Some(kind) },
+                    Err(what) => _ = self.not_supported.get_or_insert(what),
                 }
                 Ok(())
             }
             (DisplayNoun::ChannelStatus { .. }, "CHLTYPE") if valued => {
-                choice(clause, &[AmqpChannel::TYPE], core::convert::identity)?;
+                word_of(clause, &["AMQP"])?;
                 once(&mut self.amqp, clause, clause.end)
             }
             (DisplayNoun::Kept { kind, .. }, keyword)
                 if valued && kind.type_attribute().is_some_and(|s| s.is(keyword)) =>
             {
                 self.read_type(kind, clause)
-            }
-            (DisplayNoun::TopicStatus { .. }, "TYPE") if valued => {
-                once(&mut self.typed, clause, ())?;
-                let view = choice(clause, &TopicView::ALL, TopicView::word)?;
-                self.noun = DisplayNoun::TopicStatus { view };
-                Ok(())
-            }
-            (DisplayNoun::Connection | DisplayNoun::ConnectionHandles, "TYPE") if valued => {
-                once(&mut self.typed, clause, ())?;
-                choice(clause, &["CONN", "HANDLE", "ALL"], core::convert::identity).map(|_| ())
-            }
-            (DisplayNoun::QueueStatus | DisplayNoun::QueueHandles, "TYPE") if valued => {
-                once(&mut self.typed, clause, ())?;
-                choice(clause, &["QUEUE", "HANDLE"], core::convert::identity).map(|_| ())
             }
             (DisplayNoun::ChannelStatus { .. }, word @ ("CURRENT" | "SAVED" | "SHORT"))
                 if !valued =>
@@ -365,18 +315,16 @@ impl DisplayParts {
                 Ok(())
             }
             (DisplayNoun::ChannelStatus { .. }, "CONNAME") if valued => {
-                let text = value(clause)?.text.clone();
-                once(&mut self.connection_name, clause, text)
+                once(&mut self.connection_name, clause, text_of(clause)?)
             }
             (DisplayNoun::ChannelStatus { .. }, "XMITQ") if valued => {
-                let text = value(clause)?.text.clone();
-                once(&mut self.transmission_queue, clause, text)
+                once(&mut self.transmission_queue, clause, text_of(clause)?)
             }
             _ => self.read_attribute(clause),
         }
     }
 
-    /// `CHLTYPE(AMQP)` becomes a filter, because no `ObjectKind` stands for it.
+    /// `CHLTYPE(AMQP)` of `DISPLAY CHSTATUS` becomes a filter.
     fn select_amqp(&mut self, name: &Pattern) -> Result<(), SyntaxError> {
         let Some(end) = self.amqp else {
             return Ok(());
@@ -388,7 +336,7 @@ impl DisplayParts {
         self.filter = Some(Filter {
             keyword: "CHLTYPE".to_owned(),
             operator: Operator::Equal,
-            value: FilterValue::Text(AmqpChannel::TYPE.to_owned()),
+            value: FilterValue::Text("AMQP".to_owned()),
         });
         if !name.is_generic() && self.requested.is_empty() && self.missing.is_empty() {
             self.all = Some(());
@@ -404,7 +352,7 @@ impl DisplayParts {
             return Err(wrong(clause, "takes no value"));
         };
         if !value(clause)?.text.eq_ignore_ascii_case("ALL") {
-            let of_type = Some(choice(clause, words, core::convert::identity)?);
+            let of_type = Some(word_of(clause, words)?);
             self.noun = DisplayNoun::Kept { kind, of_type };
         }
         Ok(())
@@ -469,11 +417,11 @@ impl DisplayParts {
             self.grouped.extend(members);
             return Ok(());
         }
-        match self.shown(keyword) {
+        match shown(self.noun, keyword) {
             Ok(found) => {
                 no_value(clause)?;
                 if self.requested.iter().any(|k| k == found.keyword) {
-                    return Err(wrong(clause, "given more than once"));
+                    return Err(repeated(clause));
                 }
                 self.requested.push(found.keyword.to_owned());
                 Ok(())
@@ -482,14 +430,14 @@ impl DisplayParts {
             Err(AttributeProblem::NotSupported) => {
                 no_value(clause)?;
                 if self.missing.iter().any(|k| k == keyword) {
-                    return Err(wrong(clause, "given more than once"));
+                    return Err(repeated(clause));
                 }
                 self.missing.push(keyword.to_owned());
                 Ok(())
             }
             Err(problem) => {
                 let error = wrong(clause, format!("attribute {keyword} {problem}"));
-                Err(error.suggest(self.shown_words()))
+                Err(error.suggest(shown_words(self.noun)))
             }
         }
     }
@@ -501,7 +449,7 @@ impl DisplayParts {
         };
         let at = |item: &Item, message: String| SyntaxError::at(item.end, &item.text, message);
         let word = keyword.text.to_ascii_uppercase();
-        let found = match self.shown(&word) {
+        let found = match shown(self.noun, &word) {
             Ok(found) => found,
             Err(AttributeProblem::NotSupported) => {
                 let what = format!("attribute {word} of DISPLAY {noun}");
@@ -510,7 +458,7 @@ impl DisplayParts {
             }
             Err(problem) => {
                 let error = at(keyword, format!("attribute {word} {problem}"));
-                return Err(error.suggest(self.shown_words()));
+                return Err(error.suggest(shown_words(self.noun)));
             }
         };
         let given = operator.text.to_ascii_uppercase();

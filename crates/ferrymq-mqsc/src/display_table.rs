@@ -1,32 +1,41 @@
 //! What DISPLAY can show of what runs, and which words it knows.
 
+use ferrymq_objects::status::{Averages, ChannelStatus, QueueStatistics, shown_number};
 use ferrymq_objects::{
-    AmqpChannel, AttributeProblem, AttributeValue, KeptKind, MessageSpeed, ObjectClass, ObjectKind,
-    any_channel_attribute, channel_rule_attribute, channel_rule_attributes,
-    dead_letter_rule_attribute, dead_letter_rule_attributes, process_attribute, process_attributes,
-    queue_manager_attribute, queue_manager_attributes, redelivery_attribute, redelivery_attributes,
+    AttributeProblem, AttributeValue, KeptKind, ObjectKind, channel_rule_attribute,
+    channel_rule_attributes, queue_manager_attribute, queue_manager_attributes,
 };
-use ferrymq_types::{ATTRIBUTE_MAX, UnitOfWorkId};
+use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
 
-use crate::cluster_display;
-use crate::holds::{HOLD_STATUS, LAST_ERROR};
-use crate::replica_display::REPLICA_STATUS;
+use crate::cluster_display::{MEMBER, QUEUE_PLACE};
+use crate::holds::HOLD_STATUS;
+
 use crate::runtime_display::{
-    CONNECTION_STATUS, HANDLE_STATUS, LISTENER_STATUS, QUEUE_MANAGER_STATUS,
+    CONNECTION_STATUS, HANDLE_STATUS, LISTENER_STATUS, QUEUE_MANAGER_STATUS, REPLICA_STATUS,
 };
-use crate::statement::DisplayNoun;
-use crate::status::{ChannelStatus, QueueStatus};
+use crate::statement::{ApplicationView, DisplayNoun};
+use crate::status::ChannelInstance;
 use crate::status_row::{
-    Shown, StatusRow, date, number, of_spec, plain, status_rows, text, time, word, yes_no,
+    Shown, date, keywords, number, of_spec, plain, status_rows, text, time, word, yes_no,
 };
 use crate::topic_display::{
-    SUBSCRIPTION_RUNTIME, SUBSCRIPTION_STATUS, topic_status_word, topic_status_words,
+    SUBSCRIPTION_RUNTIME, SUBSCRIPTION_STATUS, TOPIC_STATUS_NOT_SUPPORTED, topic_keywords,
 };
 
 /// The short-term and the long-term value.
-fn averages(pair: [u64; 2]) -> Option<AttributeValue> {
-    let [short, long] = pair;
+fn averages(of: Averages) -> Option<AttributeValue> {
+    let [short, long] = of.get();
     word(&format!("{short},{long}"))
+}
+
+/// The status of an instance that has an agent, and with it negotiated values.
+fn agent(instance: &ChannelInstance) -> Option<&ChannelStatus> {
+    instance.has_agent.then_some(&instance.status)
+}
+
+/// The same of one that sends.
+fn sender(instance: &ChannelInstance) -> Option<&ChannelStatus> {
+    agent(instance).filter(|it| it.transmission_queue.is_some())
 }
 
 fn luwid(id: UnitOfWorkId) -> Option<AttributeValue> {
@@ -34,28 +43,25 @@ fn luwid(id: UnitOfWorkId) -> Option<AttributeValue> {
 }
 
 status_rows! {
-    QUEUE_STATUS: QueueStatus;
-    "CURDEPTH", true, true, |s| number(s.current_depth);
-    "DEAD", true, true, |s| number(s.dead);
-    "DELAYED", true, true, |s| number(s.delayed);
-    "FAULTED", false, true, |s| yes_no(s.faulted);
-    "HELD", true, true, |s| number(s.held);
-    "IPPROCS", true, true, |s| number(s.input_handles);
-    "LGETDATE", false, true, |s| date(s.last_get);
-    "LGETTIME", false, true, |s| time(s.last_get);
-    "LPUTDATE", false, true, |s| date(s.last_put);
-    "LPUTTIME", false, true, |s| time(s.last_put);
-    "MSGAGE", true, true, |s| number(s.oldest_message_age_seconds.unwrap_or(0));
-    "OPPROCS", true, true, |s| number(s.output_handles);
-    "UNATTEND", true, true, |s| number(s.unattended);
-    "UNCOM", false, true, |s| yes_no(s.uncommitted > 0);
+    QUEUE_STATUS: (QueueStatistics, Timestamp);
+    "CURDEPTH", true, true, |(s, _)| number(s.depth);
+    "DEAD", true, true, |(s, _)| number(s.dead);
+    "DELAYED", true, true, |(s, _)| number(s.delayed);
+    "FAULTED", false, true, |(s, _)| yes_no(s.faulted);
+    "HELD", true, true, |(s, _)| number(s.held);
+    "IPPROCS", true, true, |(s, _)| number(s.input_handles.into());
+    "LGETDATE", false, true, |(s, _)| date(s.last_get);
+    "LGETTIME", false, true, |(s, _)| time(s.last_get);
+    "LPUTDATE", false, true, |(s, _)| date(s.last_put);
+    "LPUTTIME", false, true, |(s, _)| time(s.last_put);
+    "MSGAGE", true, true, |(s, now)| number(s.oldest.map_or(0, |it| now.since(it).as_secs()));
+    "OPPROCS", true, true, |(s, _)| number(s.output_handles.into());
+    "UNATTEND", true, true, |(s, _)| number(s.unattended);
+    "UNCOM", false, true, |(s, _)| yes_no(s.uncommitted > 0);
 }
 
 /// What DISPLAY CHANNEL shows besides the definition: the number that a `RESET CHANNEL` asked for and that the next start sets.
 pub(crate) const RESET_SEQUENCE: &str = "RESETSEQ";
-
-/// Channels too, with attributes of their own.
-const CLIENT_CONNECTION: ObjectKind = ObjectKind::Kept(KeptKind::ClientConnection);
 
 /// What DISPLAY QLOCAL shows besides the definition.
 pub(crate) const QUEUE_RUNTIME: [&str; 3] = ["CURDEPTH", "IPPROCS", "OPPROCS"];
@@ -68,74 +74,78 @@ const PRODUCT: &str = "FMQ";
 // Headers are not compressed here, there are no exits, and keys are renewed by TLS itself: what IBM MQ says of these is always the same, and
 // shown since programs read it.
 status_rows! {
-    CHANNEL_STATUS: ChannelStatus;
-    "BATCHES", true, false, |s| number(s.batches);
-    "BATCHSZ", true, false, |s| number(u64::from(s.batch_size?));
-    "BATCHWND", true, false, |s| number(u64::from(s.batch_window?));
-    "BUFSRCVD", true, false, |s| number(s.buffers_received);
-    "BUFSSENT", true, false, |s| number(s.buffers_sent);
-    "BYTSRCVD", true, false, |s| number(s.bytes_received);
-    "BYTSSENT", true, false, |s| number(s.bytes_sent);
-    "CHSTADA", false, false, |s| date(s.started);
-    "CHSTATI", false, false, |s| time(s.started);
+    CHANNEL_STATUS: ChannelInstance;
+    "BATCHES", true, false, |c| number(c.status.counters.batches);
+    "BATCHSZ", true, false, |c| number(agent(c)?.batch_size.into());
+    "BATCHWND", true, false, |c| number(agent(c)?.batch_window.into());
+    "BUFSRCVD", true, false, |c| number(c.link.frames_received);
+    "BUFSSENT", true, false, |c| number(c.link.frames_sent);
+    "BYTSRCVD", true, false, |c| number(c.status.counters.bytes_received);
+    "BYTSSENT", true, false, |c| number(c.status.counters.bytes_sent);
+    "CHSTADA", false, false, |c| date(c.status.started);
+    "CHSTATI", false, false, |c| time(c.status.started);
     "COMPHDR", false, false, |_| word("NONE,NONE");
-    "COMPMSG", false, false, |s| {
-        let [agreed, last] = s.message_compression?;
-        word(&format!("{},{}", agreed.as_str(), last.as_str()))
+    "COMPMSG", false, false, |c| {
+        let (agreed, last) = (c.status.message_compression.as_str(), c.link.last_compression.as_str());
+        word(&format!("{agreed},{last}")).filter(|_| c.has_agent || c.link.application.is_some())
     };
-    "COMPRATE", false, false, |s| averages(s.compression_rate?);
-    "COMPTIME", false, false, |s| averages(s.compression_time?);
-    "CONNAME", false, true, |s| text(&s.connection_name);
-    "CURLUWID", false, true, |s| luwid(s.current_luwid);
-    "CURMSGS", true, true, |s| number(s.current_messages);
-    "CURSEQNO", true, true, |s| number(s.current_sequence);
-    "CURSHCNV", true, false, |s| number(s.conversations?);
-    "EXITTIME", false, false, |_| averages([0; 2]);
-    "HBINT", true, false, |s| number(u64::from(s.heartbeat_interval?));
-    "INDOUBT", false, true, |s| yes_no(s.in_doubt);
-    "JOBNAME", false, false, |s| text(&s.job);
-    "KAINT", false, false, |s| Some(s.keep_alive.clone());
-    "LOCLADDR", false, false, |s| text(&s.local_address);
-    "LONGRTS", true, false, |s| number(s.long_retries_left?);
-    "LSTLUWID", false, true, |s| luwid(s.last_luwid);
-    "LSTMSGDA", false, false, |s| date(s.last_message);
-    "LSTMSGTI", false, false, |s| time(s.last_message);
-    "LSTSEQNO", true, true, |s| number(s.last_sequence);
-    "MAXMSGL", true, false, |s| number(u64::from(s.max_message_length?));
+    "COMPRATE", false, false, |c| agent(c).and(averages(c.link.compression_rate));
+    "COMPTIME", false, false, |c| agent(c).and(averages(c.link.compression_time));
+    "CONNAME", false, true, |c| text(&c.status.connection_name);
+    "CURLUWID", false, true, |c| luwid(c.status.current_batch);
+    "CURMSGS", true, true, |c| number(c.status.current_messages);
+    "CURSEQNO", true, true, |c| number(shown_number(c.status.current_number, c.status.sequence_wrap));
+    "CURSHCNV", true, false, |c| number(c.link.application.as_ref()?.1);
+    "EXITTIME", false, false, |_| averages(Averages::default());
+    "HBINT", true, false, |c| number(agent(c)?.heartbeat_interval.into());
+    "INDOUBT", false, true, |c| yes_no(c.status.in_doubt);
+    "JOBNAME", false, false, |c| text(&c.link.job);
+    "KAINT", false, false, |c| c.keep_alive.map_or_else(|| word("AUTO"), number);
+    "LASTERR", false, false, |c| text(&c.status.last_error).filter(|_| !c.status.last_error.is_empty());
+    "LOCLADDR", false, false, |c| text(&c.link.local_address.map(|it| format!("{}({})", it.ip(), it.port())).unwrap_or_default());
+    "LONGRTS", true, false, |c| number(sender(c)?.long_retries_left.into());
+    "LSTLUWID", false, true, |c| luwid(c.status.last_batch);
+    "LSTMSGDA", false, false, |c| date(c.status.last_message);
+    "LSTMSGTI", false, false, |c| time(c.status.last_message);
+    "LSTSEQNO", true, true, |c| number(shown_number(c.status.last_number, c.status.sequence_wrap));
+    "MAXMSGL", true, false, |c| number(agent(c)?.message_length_max.into());
     // There is no limit.
-    "MAXSHCNV", true, false, |s| s.conversations.and_then(|_| number(u64::from(ATTRIBUTE_MAX)));
-    "MCASTAT", false, false, |s| word(if s.mca_running { "RUNNING" } else { "NOT RUNNING" });
-    "MCAUSER", false, false, |s| text(&s.user);
-    "MSGS", true, false, |s| number(s.messages);
-    "NETTIME", false, false, |s| averages(s.network_time?);
-    "NPMSPEED", false, false, |s| word(match s.non_persistent_message_speed? {
-        MessageSpeed::Fast => "FAST",
-        MessageSpeed::Normal => "NORMAL",
-    });
-    "RAPPLTAG", false, false, |s| text(s.application.as_ref()?);
-    "RPRODUCT", false, false, |s| text(if s.remote_version == 0 { "" } else { PRODUCT });
-    "RQMNAME", false, true, |s| text(s.remote_queue_manager.as_ref().map_or("", AsRef::as_ref));
-    "RVERSION", false, false, |s| text(&match s.remote_version {
+    "MAXSHCNV", true, false, |c| c.link.application.as_ref().and(number(ATTRIBUTE_MAX.into()));
+    "MCASTAT", false, false, |c| word(if c.is_running() { "RUNNING" } else { "NOT RUNNING" });
+    "MCAUSER", false, false, |c| text(&c.link.user);
+    "MSGS", true, false, |c| number(c.status.counters.messages);
+    "NETTIME", false, false, |c| averages(sender(c)?.measures.network_time);
+    "NPMSPEED", false, false, |c| word(if agent(c)?.fast { "FAST" } else { "NORMAL" });
+    "RAPPLTAG", false, false, |c| text(&c.link.application.as_ref()?.0);
+    "RPRODUCT", false, false, |c| text(if c.status.partner_version == 0 { "" } else { PRODUCT });
+    "RQMNAME", false, true, |c| text(c.status.partner.as_ref().map_or("", AsRef::as_ref));
+    "RVERSION", false, false, |c| text(&match c.status.partner_version {
         0 => String::new(),
         version => format!("{version:08}"),
     });
-    "SECPROT", false, false, |s| word(s.security_protocol);
-    "SHORTRTS", true, false, |s| number(s.short_retries_left?);
-    "SSLCERTI", false, false, |s| text(&s.ssl_cert_issuer);
-    "SSLCERTU", false, false, |s| text(if s.ssl_peer.is_empty() { "" } else { &s.user });
-    "SSLCIPH", false, false, |s| text(&s.ssl_cipher);
+    "SECPROT", false, false, |c| word(match c.link.cipher_suite {
+        None => "NONE",
+        Some(suite) if suite.starts_with("TLS13_") => "TLSV13",
+        Some(_) => "TLSV12",
+    });
+    "SHORTRTS", true, false, |c| number(sender(c)?.short_retries_left.into());
+    "SSLCERTI", false, false, |c| text(&c.link.issuer);
+    "SSLCERTU", false, false, |c| text(if c.status.peer.is_empty() { "" } else { &c.link.user });
+    "SSLCIPH", false, false, |c| text(c.link.cipher_suite.unwrap_or_default());
     "SSLKEYDA", false, false, |_| date(None);
     "SSLKEYTI", false, false, |_| time(None);
-    "SSLPEER", false, false, |s| text(&s.ssl_peer);
+    "SSLPEER", false, false, |c| text(&c.status.peer);
     "SSLRKEYS", true, false, |_| number(0);
-    "STATUS", false, false, |s| word(s.state.word());
-    "STOPREQ", false, false, |s| yes_no(s.stop_requested);
-    "SUBSTATE", false, false, |s| word(&s.substate);
-    "XBATCHSZ", false, false, |s| averages(s.average_batch_size?);
-    "XMITQ", false, true, |s| text(s.transmission_queue.as_ref()?.as_str());
-    "XQMSGSA", true, false, |s| number(s.messages_available?);
-    "XQTIME", false, false, |s| averages(s.queue_time?);
+    "STATUS", false, false, |c| word(c.status.state.as_str());
+    "STOPREQ", false, false, |c| yes_no(c.status.stop_requested);
+    "SUBSTATE", false, false, |c| word(c.status.substate);
+    "XBATCHSZ", false, false, |c| averages(agent(c)?.measures.batch_size);
+    "XMITQ", false, true, |c| text(c.status.transmission_queue.as_ref()?.as_str());
+    "XQTIME", false, false, |c| averages(sender(c)?.measures.queue_time);
 }
+
+/// What DISPLAY CHSTATUS shows of a sender's transmission queue.
+pub(crate) const MESSAGES_AVAILABLE: &str = "XQMSGSA";
 
 /// Keywords of IBM MQ that we do not show. Source: IBM MQ, "DISPLAY QSTATUS", "DISPLAY QUEUE".
 const QUEUE_STATUS_NOT_SUPPORTED: &[&str] = &[
@@ -181,179 +191,187 @@ const LISTENER_STATUS_NOT_SUPPORTED: &[&str] = &[
     "TPNAME",
 ];
 
-fn of_status<T>(
-    rows: &'static [StatusRow<T>],
-    not_supported: &[&str],
-    word: &str,
-) -> Result<Shown, AttributeProblem> {
-    rows.iter()
-        .find(|r| r.keyword == word)
-        .map(|r| plain(r.keyword, r.number))
-        .ok_or(if not_supported.contains(&word) {
-            AttributeProblem::NotSupported
-        } else {
-            AttributeProblem::Unknown
+/// The words that a DISPLAY of some noun takes, apart from the attributes of definitions.
+struct Vocabulary {
+    /// Attributes that name what is shown, and are not suggested.
+    keys: Vec<&'static str>,
+    /// Words that select what is shown.
+    options: &'static [&'static str],
+    status: Vec<Shown>,
+    not_supported: &'static [&'static str],
+}
+
+fn vocabulary(noun: DisplayNoun) -> Vocabulary {
+    let of = |keys: &[&'static str], options, status, not_supported| Vocabulary {
+        keys: keys.to_vec(),
+        options,
+        status,
+        not_supported,
+    };
+    let texts = |words: &[&'static str]| Vec::from_iter(words.iter().map(|it| plain(it, false)));
+    let with_holds = |status: Vec<Shown>| [status, keywords(HOLD_STATUS)].concat();
+    match noun {
+        DisplayNoun::Queue { .. } => {
+            let runtime = QUEUE_RUNTIME.map(|it| plain(it, true)).to_vec();
+            // CLUSINFO may follow.
+            of(
+                &[&["QUEUE", "TYPE"][..], &QUEUE_PLACE].concat(),
+                &["TYPE", "CLUSINFO"],
+                runtime,
+                &[],
+            )
+        }
+        DisplayNoun::ClusterQueue { .. } => {
+            of(&["QUEUE", "TYPE"], &["TYPE"], texts(&QUEUE_PLACE), &[])
+        }
+        DisplayNoun::ClusterQueueManager => of(&[], &[], texts(&MEMBER), &[]),
+        DisplayNoun::Channel { .. } => {
+            of(&["CHANNEL"], &[], texts(&["CHLTYPE", RESET_SEQUENCE]), &[])
+        }
+        DisplayNoun::Process => of(&["PROCESS"], &[], Vec::new(), &[]),
+        DisplayNoun::Redelivery { .. } => of(&["REDELIVERY"], &["EFFECTIVE"], Vec::new(), &[]),
+        DisplayNoun::DeadLetterRule => of(&["DLQRULE"], &[], Vec::new(), &[]),
+        DisplayNoun::QueueManager => of(&["QMNAME"], &[], Vec::new(), &[]),
+        DisplayNoun::ChannelRule { .. } => of(
+            &["CHLAUTH"],
+            &["MATCH"],
+            texts(&["TYPE", "ALTDATE", "ALTTIME"]),
+            &[],
+        ),
+        DisplayNoun::Kept {
+            kind: KeptKind::Subscription,
+            ..
+        } => of(&["SUB"], &[], texts(&SUBSCRIPTION_RUNTIME), &[]),
+        DisplayNoun::Kept { kind, .. } => of(&[kind.word()], &[], Vec::new(), &[]),
+        DisplayNoun::QueueStatus => of(
+            &["QUEUE", "TYPE"],
+            &[],
+            with_holds(keywords(QUEUE_STATUS)),
+            QUEUE_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::ChannelStatus { .. } => {
+            let mut status = with_holds(keywords(CHANNEL_STATUS));
+            status.push(plain(MESSAGES_AVAILABLE, true));
+            of(
+                &["CHANNEL", "CHLTYPE"],
+                &["CURRENT", "SAVED", "SHORT"],
+                status,
+                CHANNEL_STATUS_NOT_SUPPORTED,
+            )
+        }
+        DisplayNoun::QueueManagerStatus => {
+            let status = [keywords(QUEUE_MANAGER_STATUS), keywords(REPLICA_STATUS)].concat();
+            of(&["QMNAME"], &[], status, QUEUE_MANAGER_STATUS_NOT_SUPPORTED)
+        }
+        DisplayNoun::Connection => of(
+            &["CONN"],
+            &[],
+            keywords(CONNECTION_STATUS),
+            CONNECTION_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::ConnectionHandles => of(
+            &[],
+            &[],
+            keywords(HANDLE_STATUS),
+            HANDLE_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::QueueHandles => of(
+            &["QUEUE"],
+            &[],
+            keywords(HANDLE_STATUS),
+            HANDLE_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::ListenerStatus => of(
+            &["LISTENER"],
+            &[],
+            keywords(LISTENER_STATUS),
+            LISTENER_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::TopicStatus { view } => of(
+            &["TOPICSTR"],
+            &["TYPE"],
+            topic_keywords(view),
+            TOPIC_STATUS_NOT_SUPPORTED,
+        ),
+        DisplayNoun::SubscriptionStatus => of(&["SUB"], &[], keywords(SUBSCRIPTION_STATUS), &[]),
+        DisplayNoun::ApplicationStatus { view } => {
+            let status = view
+                .keywords()
+                .iter()
+                .map(|it| plain(it, it.ends_with("COUNT") || *it == "CONNS"));
+            let balancing: &[&str] = if view == ApplicationView::Local {
+                &["BALOPTS", "BALTMOUT", "BALTYPE"]
+            } else {
+                &[]
+            };
+            of(
+                &["APPLNAME", "TYPE"],
+                &["TYPE"],
+                status.collect(),
+                balancing,
+            )
+        }
+    }
+}
+
+/// The kinds of object whose attributes a DISPLAY of `noun` takes.
+fn kinds(noun: DisplayNoun) -> impl Iterator<Item = ObjectKind> {
+    ObjectKind::ALL
+        .into_iter()
+        .filter(move |it| match (noun, *it) {
+            (DisplayNoun::Queue { .. } | DisplayNoun::ClusterQueue { .. }, it) => it.is_queue(),
+            (DisplayNoun::Channel { .. }, it) => it.channel_type().is_some(),
+            (DisplayNoun::ClusterQueueManager, it) => it.is_channel(),
+            (DisplayNoun::Kept { kind, .. }, ObjectKind::Kept(it)) => it == kind,
+            (DisplayNoun::Process, ObjectKind::Process)
+            | (DisplayNoun::Redelivery { .. }, ObjectKind::Redelivery)
+            | (DisplayNoun::DeadLetterRule, ObjectKind::DeadLetterRule) => true,
+            _ => false,
         })
 }
 
 /// The attribute that `word` means in a DISPLAY of `noun`.
 pub(crate) fn shown(noun: DisplayNoun, word: &str) -> Result<Shown, AttributeProblem> {
-    match noun {
-        DisplayNoun::Queue { .. } => match word {
-            "CURDEPTH" => Ok(plain("CURDEPTH", true)),
-            "IPPROCS" => Ok(plain("IPPROCS", true)),
-            "OPPROCS" => Ok(plain("OPPROCS", true)),
-            // CLUSINFO may follow.
-            other => cluster_display::queue_shown(other),
-        },
-        DisplayNoun::ClusterQueue { .. } => cluster_display::queue_shown(word),
-        DisplayNoun::ClusterQueueManager => cluster_display::member_shown(word),
-        DisplayNoun::Channel { .. } => match word {
-            "CHANNEL" => Ok(plain("CHANNEL", false)),
-            "CHLTYPE" | "TYPE" => Ok(plain("CHLTYPE", false)),
-            RESET_SEQUENCE => Ok(plain(RESET_SEQUENCE, false)),
-            other => any_channel_attribute(other)
-                .or_else(|problem| CLIENT_CONNECTION.attribute(other).map_err(|_| problem))
-                .map(of_spec),
-        },
-        DisplayNoun::Process => match word {
-            "PROCESS" => Ok(plain("PROCESS", false)),
-            other => process_attribute(other).map(of_spec),
-        },
-        DisplayNoun::Redelivery { .. } => match word {
-            "REDELIVERY" => Ok(plain("REDELIVERY", false)),
-            other => redelivery_attribute(other).map(of_spec),
-        },
-        DisplayNoun::DeadLetterRule => match word {
-            "DLQRULE" => Ok(plain("DLQRULE", false)),
-            other => dead_letter_rule_attribute(other).map(of_spec),
-        },
-        DisplayNoun::ChannelRule { rule_type } => match word {
-            "CHLAUTH" => Ok(plain("CHLAUTH", false)),
-            "TYPE" => Ok(plain("TYPE", false)),
-            "ALTDATE" => Ok(plain("ALTDATE", false)),
-            "ALTTIME" => Ok(plain("ALTTIME", false)),
-            other => channel_rule_attribute(rule_type, other).map(of_spec),
-        },
-        DisplayNoun::Kept { kind, .. } => match word {
-            _ if word == kind.noun() => Ok(plain(kind.noun(), false)),
-            _ if kind == KeptKind::Subscription && SUBSCRIPTION_RUNTIME.contains(&word) => {
-                of_status(SUBSCRIPTION_STATUS, &[], word)
-            }
-            other => ObjectKind::Kept(kind).attribute(other).map(of_spec),
-        },
-        DisplayNoun::QueueManager => match word {
-            "QMNAME" => Ok(plain("QMNAME", false)),
-            other => queue_manager_attribute(other).map(of_spec),
-        },
-        DisplayNoun::QueueStatus => match word {
-            "QUEUE" => Ok(plain("QUEUE", false)),
-            "TYPE" => Ok(plain("TYPE", false)),
-            other => of_status(HOLD_STATUS, &[], other)
-                .or_else(|_| of_status(QUEUE_STATUS, QUEUE_STATUS_NOT_SUPPORTED, other)),
-        },
-        DisplayNoun::ChannelStatus { .. } => match word {
-            "CHANNEL" => Ok(plain("CHANNEL", false)),
-            "CHLTYPE" => Ok(plain("CHLTYPE", false)),
-            LAST_ERROR => Ok(plain(LAST_ERROR, false)),
-            other => of_status(HOLD_STATUS, &[], other)
-                .or_else(|_| of_status(CHANNEL_STATUS, CHANNEL_STATUS_NOT_SUPPORTED, other)),
-        },
-        DisplayNoun::QueueManagerStatus => match word {
-            "QMNAME" => Ok(plain("QMNAME", false)),
-            other => of_status(REPLICA_STATUS, &[], other).or_else(|_| {
-                of_status(
-                    QUEUE_MANAGER_STATUS,
-                    QUEUE_MANAGER_STATUS_NOT_SUPPORTED,
-                    other,
-                )
-            }),
-        },
-        DisplayNoun::Connection => match word {
-            "CONN" => Ok(plain("CONN", false)),
-            other => of_status(CONNECTION_STATUS, CONNECTION_STATUS_NOT_SUPPORTED, other),
-        },
-        DisplayNoun::ConnectionHandles | DisplayNoun::QueueHandles => match word {
-            "QUEUE" if noun == DisplayNoun::QueueHandles => Ok(plain("QUEUE", false)),
-            other => of_status(HANDLE_STATUS, HANDLE_STATUS_NOT_SUPPORTED, other),
-        },
-        DisplayNoun::ListenerStatus => match word {
-            "LISTENER" => Ok(plain("LISTENER", false)),
-            other => of_status(LISTENER_STATUS, LISTENER_STATUS_NOT_SUPPORTED, other),
-        },
-        DisplayNoun::TopicStatus { view } => topic_status_word(view, word),
-        DisplayNoun::SubscriptionStatus => match word {
-            "SUB" => Ok(plain("SUB", false)),
-            other => of_status(SUBSCRIPTION_STATUS, &[], other),
-        },
+    let word = match (noun, word) {
+        (DisplayNoun::Queue { .. } | DisplayNoun::ClusterQueue { .. }, "QTYPE") => "TYPE",
+        (DisplayNoun::Channel { .. }, "TYPE") => "CHLTYPE",
+        _ => word,
+    };
+    let known = vocabulary(noun);
+    let mut all = known
+        .keys
+        .iter()
+        .map(|it| plain(it, false))
+        .chain(known.status);
+    if let Some(found) = all.find(|it| it.keyword == word) {
+        return Ok(found);
     }
+    let attribute = if let DisplayNoun::ChannelRule { rule_type } = noun {
+        channel_rule_attribute(rule_type, word)
+    } else if noun == DisplayNoun::QueueManager {
+        queue_manager_attribute(word)
+    } else if known.not_supported.contains(&word) {
+        Err(AttributeProblem::NotSupported)
+    } else {
+        let of_kinds = kinds(noun).map(|kind| kind.attribute(word));
+        of_kinds
+            .min_by_key(Result::is_err)
+            .unwrap_or(Err(AttributeProblem::Unknown))
+    };
+    attribute.map(of_spec)
 }
 
 /// Every word that a DISPLAY of `noun` takes, for suggestions.
 pub(crate) fn shown_words(noun: DisplayNoun) -> Vec<&'static str> {
-    let of_kinds = |class: ObjectClass| {
-        ObjectKind::ALL
-            .into_iter()
-            .filter(move |k| k.class() == class)
-            .flat_map(|k| k.attributes().into_iter().map(|s| s.keyword))
-    };
-    let mut words = vec!["ALL", "WHERE"];
-    match noun {
-        DisplayNoun::Queue { .. } => {
-            words.extend(QUEUE_RUNTIME);
-            words.extend(["TYPE", "CLUSINFO"]);
-            words.extend(of_kinds(ObjectClass::Queue));
-        }
-        DisplayNoun::ClusterQueue { .. } => words.extend(cluster_display::queue_words()),
-        DisplayNoun::ClusterQueueManager => words.extend(cluster_display::member_words()),
-        DisplayNoun::Channel { .. } => {
-            words.extend(["CHLTYPE", RESET_SEQUENCE]);
-            words.extend(of_kinds(ObjectClass::Channel));
-            words.extend(AmqpChannel::attributes().iter().map(|s| s.keyword));
-            words.extend(CLIENT_CONNECTION.attributes().iter().map(|s| s.keyword));
-        }
-        DisplayNoun::Process => words.extend(process_attributes().map(|s| s.keyword)),
-        DisplayNoun::Redelivery { .. } => {
-            words.push("EFFECTIVE");
-            words.extend(redelivery_attributes().map(|s| s.keyword));
-        }
-        DisplayNoun::DeadLetterRule => {
-            words.extend(dead_letter_rule_attributes().map(|s| s.keyword));
-        }
-        DisplayNoun::ChannelRule { rule_type } => {
-            words.extend(["TYPE", "MATCH", "ALTDATE", "ALTTIME"]);
-            words.extend(channel_rule_attributes(rule_type).map(|s| s.keyword));
-        }
-        DisplayNoun::Kept { kind, .. } => {
-            let all = ObjectKind::Kept(kind).attributes();
-            words.extend(all.into_iter().map(|s| s.keyword));
-        }
-        DisplayNoun::QueueManager => words.extend(queue_manager_attributes().map(|s| s.keyword)),
-        DisplayNoun::QueueStatus => {
-            words.extend(QUEUE_STATUS.iter().map(|r| r.keyword));
-            words.extend(HOLD_STATUS.iter().map(|r| r.keyword));
-        }
-        DisplayNoun::ChannelStatus { .. } => {
-            words.extend(["CURRENT", "SAVED", "SHORT", LAST_ERROR]);
-            words.extend(HOLD_STATUS.iter().map(|r| r.keyword));
-            words.extend(CHANNEL_STATUS.iter().map(|r| r.keyword));
-        }
-        DisplayNoun::TopicStatus { view } => {
-            words.push("TYPE");
-            words.extend(topic_status_words(view));
-        }
-        DisplayNoun::QueueManagerStatus => {
-            words.extend(QUEUE_MANAGER_STATUS.iter().map(|r| r.keyword));
-            words.extend(REPLICA_STATUS.iter().map(|r| r.keyword));
-        }
-        DisplayNoun::Connection => words.extend(CONNECTION_STATUS.iter().map(|r| r.keyword)),
-        DisplayNoun::ConnectionHandles | DisplayNoun::QueueHandles => {
-            words.extend(HANDLE_STATUS.iter().map(|r| r.keyword));
-        }
-        DisplayNoun::ListenerStatus => words.extend(LISTENER_STATUS.iter().map(|r| r.keyword)),
-        DisplayNoun::SubscriptionStatus => {
-            words.extend(SUBSCRIPTION_STATUS.iter().map(|r| r.keyword));
-        }
+    let known = vocabulary(noun);
+    let mut specs = Vec::from_iter(kinds(noun).flat_map(ObjectKind::attributes));
+    if let DisplayNoun::ChannelRule { rule_type } = noun {
+        specs.extend(channel_rule_attributes(rule_type));
+    } else if noun == DisplayNoun::QueueManager {
+        specs.extend(queue_manager_attributes());
     }
+    let mut words = [&["ALL", "WHERE"][..], known.options].concat();
+    words.extend(known.status.iter().map(|it| it.keyword));
+    words.extend(specs.iter().map(|it| it.keyword));
     words
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_objects::{
-    AmqpChannel, Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity,
+    Action, Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity,
     KeptKind, ObjectKind, QueueManager, REPLICAS, RuleChange, UNICLUS, quote,
 };
 
@@ -60,20 +60,6 @@ impl Definition {
         }
     }
 
-    /// Its subject as text. Unlike the subject alone, it tells an AMQP channel from a server-connection channel.
-    #[must_use]
-    pub fn title(&self) -> String {
-        match &self.subject {
-            Subject::Object { name, .. } if AmqpChannel::is_named_in(&self.attributes) => {
-                format!("CHANNEL({}) CHLTYPE({})", quote(name), AmqpChannel::TYPE)
-            }
-            subject @ (Subject::QueueManager
-            | Subject::Object { .. }
-            | Subject::ChannelRule { .. }
-            | Subject::Authority { .. }) => subject.to_string(),
-        }
-    }
-
     fn object(kind: ObjectKind, name: &str, attributes: Attributes) -> Self {
         let name = name.to_owned();
         Self::new(Subject::Object { kind, name }, attributes)
@@ -104,50 +90,27 @@ impl Subject {
     /// What a command defines.
     #[must_use]
     pub fn of(statement: &Statement) -> Vec<Self> {
-        match statement {
-            Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. } => {
-                let (kind, name) = (*kind, name.clone());
+        match statement.action() {
+            Some(Action::Define { kind, name, .. } | Action::Alter { kind, name, .. }) => {
                 vec![Self::Object { kind, name }]
             }
-            Statement::AlterQueueManager { .. } => vec![Self::QueueManager],
-            Statement::SetChannelRule {
+            Some(Action::AlterQueueManager { .. }) => vec![Self::QueueManager],
+            Some(Action::SetChannelRule {
                 profile,
                 rule_type,
                 attributes,
                 ..
-            } => vec![Self::channel_rule(profile, *rule_type, attributes)],
-            Statement::ChangeAuthorities {
+            }) => vec![Self::channel_rule(&profile, rule_type, &attributes)],
+            Some(Action::ChangeAuthorities {
                 profile, entities, ..
-            } => {
-                let of_entity = |entity: &Entity| Self::Authority {
+            }) => {
+                let of_entity = |entity| Self::Authority {
                     profile: profile.clone(),
-                    entity: entity.clone(),
+                    entity,
                 };
-                entities.iter().map(of_entity).collect()
+                entities.into_iter().map(of_entity).collect()
             }
-            Statement::Delete { .. }
-            | Statement::Display(_)
-            | Statement::DisplayAuthorities(_)
-            | Statement::DisplayRights(_)
-            | Statement::StartListener { .. }
-            | Statement::StopListener { .. }
-            | Statement::StartChannel { .. }
-            | Statement::StopChannel { .. }
-            | Statement::ResetChannel { .. }
-            | Statement::ResolveChannel { .. }
-            | Statement::PingChannel { .. }
-            | Statement::CheckChannel { .. }
-            | Statement::RefreshSecurity
-            | Statement::Suspension { .. }
-            | Statement::RefreshCluster
-            | Statement::RemoveFromCluster { .. }
-            | Statement::ClearQueue { .. }
-            | Statement::MoveQueue { .. }
-            | Statement::StopConnection { .. }
-            | Statement::PingQueueManager
-            | Statement::End
-            | Statement::ClearTopic { .. }
-            | Statement::NotSupported { .. } => Vec::new(),
+            Some(_) | None => Vec::new(),
         }
     }
 }
@@ -290,11 +253,9 @@ pub fn export_portable(queue_manager: &QueueManager) -> Vec<String> {
             Subject::Object { kind, .. } => Some(*kind),
             Subject::ChannelRule { .. } | Subject::Authority { .. } => continue,
         };
-        let kept = definition
+        definition
             .attributes
-            .iter()
-            .filter(|(k, _)| !is_of_installation(kind, k));
-        definition.attributes = kept.map(|(k, v)| (k.to_owned(), v.clone())).collect();
+            .retain(|k, _| !is_of_installation(kind, k));
     }
     commands(&all)
 }
@@ -324,11 +285,11 @@ fn commands(all: &[Definition]) -> Vec<String> {
             Subject::Object { .. } => "REPLACE".to_owned(),
             Subject::Authority { .. } => format!("AUTHADD({})", words(&definition.authorities)),
         };
-        push_continued(&mut lines, &format!("{} ", begin(definition)));
+        push_continued(&mut lines, &format!("{} ", begin(&definition.subject)));
         for (keyword, value) in definition
             .attributes
             .iter()
-            .filter(|(k, _)| *k != "CHLTYPE" && exported.contains(k))
+            .filter(|(k, _)| exported.contains(k))
         {
             push_continued(&mut lines, &format!("  {} ", Attribute(keyword, value)));
         }
@@ -339,7 +300,7 @@ fn commands(all: &[Definition]) -> Vec<String> {
 
 /// Adds `text` and a continuation mark, on several lines if it is too long for one.
 fn push_continued(lines: &mut Vec<String>, mut text: &str) {
-    const WIDTH: usize = crate::LINE_LENGTH_MAX - 2;
+    const WIDTH: usize = crate::script::LINE_LENGTH_MAX - 2;
     let mut indent = "";
     while text.len() > WIDTH {
         let (line, rest) = text.split_at(text.floor_char_boundary(WIDTH));
@@ -356,15 +317,14 @@ fn push_continued(lines: &mut Vec<String>, mut text: &str) {
 }
 
 /// The beginning of the command that makes a definition.
-fn begin(definition: &Definition) -> String {
-    let subject = &definition.subject;
+fn begin(subject: &Subject) -> String {
     match subject {
         Subject::QueueManager => "ALTER QMGR".to_owned(),
         Subject::Object {
             kind: ObjectKind::Kept(KeptKind::Policy),
             name,
         } => format!("SET POLICY({})", quote(name)),
-        Subject::Object { .. } => format!("DEFINE {}", definition.title()),
+        Subject::Object { .. } => format!("DEFINE {subject}"),
         Subject::ChannelRule { .. } | Subject::Authority { .. } => format!("SET {subject}"),
     }
 }

@@ -132,7 +132,7 @@ impl Display {
             Requested::All => true,
             Requested::Unsaid => {
                 self.noun == DisplayNoun::QueueManager
-                    || self.is_application_status()
+                    || matches!(self.noun, DisplayNoun::ApplicationStatus { .. })
                     || (self.filter.is_none() && !self.name.is_generic())
             }
             Requested::These(_) => false,

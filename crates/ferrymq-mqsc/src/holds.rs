@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_objects::AttributeValue;
-use ferrymq_types::{ChannelName, MessageId, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_objects::word_enum;
+use ferrymq_types::{ChannelName, MessageId, QueueName, ReasonCode};
 
-use crate::status::ChannelStatus;
-use crate::status_row::{number, shown, status_rows, text, word};
+use crate::status_row::{number, status_rows, text, word};
 
 /// `HOLD`. The most specific cause sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum HoldCause {
     /// The sequence numbers of the two ends disagree.
     Sequence,
@@ -29,27 +27,11 @@ pub enum HoldCause {
     /// No channel uses the transmission queue.
     NoChannel,
 }
-
-impl HoldCause {
-    /// The value of `HOLD`.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Sequence => "SEQUENCE",
-            Self::Message => "MESSAGE",
-            Self::Inhibited => "INHIBITED",
-            Self::Exhausted => "EXHAUSTED",
-            Self::Error => "ERROR",
-            Self::Stop => "STOP",
-            Self::NotStarted => "NOTSTARTED",
-            Self::NoChannel => "NOCHANNEL",
-        }
-    }
-}
+word_enum!(pub HoldCause: "SEQUENCE" = Sequence, "MESSAGE" = Message, "INHIBITED" = Inhibited, "EXHAUSTED" = Exhausted,
+    "ERROR" = Error, "STOP" = Stop, "NOTSTARTED" = NotStarted, "NOCHANNEL" = NoChannel);
 
 /// Why messages do not leave a transmission queue, and the next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Hold {
     /// `HOLD`.
     pub cause: HoldCause,
@@ -80,21 +62,14 @@ impl Hold {
     }
 }
 
-/// The holds and channel errors of a queue manager, and the releases of its partners.
+/// The holds of a queue manager.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Diagnosis {
     /// The held senders, with or without waiting messages.
     pub channels: BTreeMap<ChannelName, Hold>,
     /// The transmission queues with messages that no channel is sending.
     pub queues: BTreeMap<QueueName, Hold>,
-    /// `LASTERR`, by channel and `CONNAME`.
-    pub last_errors: BTreeMap<(ChannelName, String), String>,
-    /// For `VERSION` of `CLUSQMGR`: the release that runs each queue manager, such as `0.3.0`.
-    pub releases: BTreeMap<QueueManagerName, String>,
 }
-
-pub(crate) const LAST_ERROR: &str = "LASTERR";
 
 status_rows! {
     HOLD_STATUS: Hold;
@@ -104,25 +79,4 @@ status_rows! {
     "HOLDMSG", false, false, |h| text(&h.message_id?.to_string());
     "HOLDRC", true, false, |h| number(h.reason?.get().into());
     "HOLDTEXT", false, false, |h| text(&h.text);
-}
-
-type Attributes = Vec<(&'static str, AttributeValue)>;
-
-fn attributes(hold: Option<&Hold>) -> Attributes {
-    hold.map_or_else(Vec::new, |hold| shown(HOLD_STATUS, hold))
-}
-
-impl Diagnosis {
-    pub(crate) fn of_queue(&self, queue: &QueueName) -> Attributes {
-        attributes(self.queues.get(queue))
-    }
-
-    pub(crate) fn of_channel(&self, status: &ChannelStatus) -> Attributes {
-        let mut all = attributes(self.channels.get(&status.name));
-        let instance = (status.name.clone(), status.connection_name.clone());
-        if let Some(error) = self.last_errors.get(&instance) {
-            all.push((LAST_ERROR, AttributeValue::Text(error.clone())));
-        }
-        all
-    }
 }

@@ -2,8 +2,8 @@
 
 use ferrymq_objects::{AttributeForm, KeptKind, ObjectKind};
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, Collector, choice, object_name, once, several, wrong, yes_no};
+use crate::clauses::{Clauses, Collector, object_name, once, several, word_of, yes_no};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
 use crate::statement::{Statement, settable_words};
 
@@ -18,8 +18,7 @@ pub(crate) fn set_policy(second: &Clause, rest: Clauses) -> Result<Statement, Sy
     let (mut lists, mut others) = (Vec::<Clause>::new(), Vec::new());
     for clause in rest {
         if clause.keyword == "ACTION" {
-            let words = ["REPLACE", "ADD", "REMOVE"];
-            let chosen = choice(&clause, &words, core::convert::identity)?;
+            let chosen = word_of(&clause, &["REPLACE", "ADD", "REMOVE"])?;
             once(&mut action, &clause, chosen)?;
             continue;
         }
@@ -71,17 +70,8 @@ pub(crate) fn act_on_listener(
         Some(_) => object_name("LISTENER", second)?,
         None => default.to_owned(),
     };
-    let mut ignore = None;
-    for clause in rest {
-        if clause.keyword == "IGNSTATE" {
-            // That it is so already is never a failure.
-            once(&mut ignore, &clause, yes_no(&clause)?)?;
-        } else {
-            return Err(
-                wrong(&clause, format!("not a keyword of {verb} LISTENER")).suggest(["IGNSTATE"])
-            );
-        }
-    }
+    // That it is so already is never a failure.
+    rest.only(&format!("{verb} LISTENER"), "IGNSTATE", yes_no)?;
     Ok(if verb == "START" {
         Statement::StartListener { name }
     } else {

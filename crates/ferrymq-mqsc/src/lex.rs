@@ -2,7 +2,7 @@
 
 use ferrymq_objects::REPLICAS;
 
-use crate::SyntaxError;
+use crate::error::SyntaxError;
 
 /// A word and what follows it in brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -37,7 +37,7 @@ mod list_text;
 mod parse;
 mod redelivery_preview;
 mod remarks;
-mod replica_display;
+
 mod report;
 mod runtime_display;
 mod script;
@@ -55,12 +55,10 @@ mod topic_display;
 mod value_checks;
 mod words;
 
-pub use application_display::{
-    ApplicationInstance, ApplicationMember, ApplicationStatus, display_applications,
-};
+pub use application_display::{ApplicationInstance, ApplicationMember, ApplicationStatus};
 pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
-pub use display::{display, display_authorities, display_diagnosed, displayed_rule};
+pub use display::{display, display_authorities, displayed_rule};
 pub use dumps::{remedy, skipped_template};
 pub use error::SyntaxError;
 pub use export::{
@@ -73,19 +71,19 @@ pub use keywords::{Keyword, keywords};
 pub use list_text::{list_items, list_text};
 pub use redelivery_preview::dead_letter_problem;
 pub use remarks::consequence;
-pub use replica_display::{ReplicaSummary, display_replicated_status};
+
 pub use report::{Answer, Report};
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;
 pub use statement::{
-    AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, Filter, FilterValue,
-    MemberName, Operator, Pattern, Requested, ResolveAction, RightsQuery, Statement, StatusView,
-    StopMode, StopStatus, TopicView,
+    ApplicationView, AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, Filter,
+    FilterValue, MemberName, Operator, Pattern, Requested, ResolveAction, RightsQuery, Statement,
+    StatusView, TopicView,
 };
 pub use status::{
-    ChannelState, ChannelStatus, ConnectionStatus, OpenObject, PublisherStatus, QueueManagerStatus,
-    QueueStatus, RuntimeStatus, SubscriptionStatus, TopicRuntime,
+    ChannelInstance, ConnectionStatus, Link, OpenObject, QueueManagerStatus, ReplicaSummary,
+    RuntimeStatus,
 };
 pub use syntax::parse;

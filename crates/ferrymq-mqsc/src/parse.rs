@@ -1,8 +1,7 @@
 //! From words to statements.
 
 use ferrymq_objects::{
-    AmqpChannel, AttributeProblem, AttributeSpec, AttributeValue, DeleteKind, KeptKind, ObjectKind,
-    queue_manager_attribute, queue_manager_attributes,
+    DeleteKind, KeptKind, ObjectKind, queue_manager_attribute, queue_manager_attributes,
 };
 
 use crate::authority_commands::{
@@ -13,17 +12,18 @@ use crate::channel_commands::{
 };
 use crate::channel_rule_commands::{refresh_security, set_channel_rule};
 use crate::clauses::{
-    ChannelType, Clauses, Collector, channel_type, choice, no_value, noun_kind, object_name, once,
-    queue_name, value, wrong, yes_no,
+    Clauses, Collector, channel_type, name_of, no_value, noun_kind, object_name, once, required,
+    value, word_of, wrong, yes_no,
 };
 use crate::cluster_commands::{refresh_cluster, remove_from_cluster, suspension};
 use crate::display_commands::display;
 use crate::dumps::{is_blank_filler, skipped_template};
+use crate::error::SyntaxError;
 use crate::kept_commands::{act_on_listener, set_policy};
 use crate::lex::{Clause, lex};
 use crate::statement::{Statement, settable_words};
 use crate::topic_commands::clear_topic;
-use crate::{SyntaxError, words};
+use crate::words;
 
 pub(crate) fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
     let clauses = lex(command)?;
@@ -66,8 +66,7 @@ fn statement(
 ) -> Result<Statement, SyntaxError> {
     let is_object = noun == "CHANNEL" || noun_kind(noun).is_some();
     match (verb, noun) {
-        ("DEFINE", _) if is_object => define(noun, second, rest),
-        ("ALTER", _) if is_object => alter(noun, second, rest),
+        ("DEFINE" | "ALTER", _) if is_object => define_or_alter(verb, noun, second, rest),
         ("ALTER", "QMGR") => alter_queue_manager(second, rest),
         ("DELETE", _) if is_object => delete(noun, second, rest),
         ("DELETE", "AUTHREC") => delete_authorities(second, rest),
@@ -95,7 +94,7 @@ fn statement(
         ("RESOLVE", "CHANNEL") => resolve_channel(second, rest),
         ("PING", "CHANNEL") => ping_channel(second, rest),
         ("CLEAR", "QLOCAL") => {
-            let name = queue_name(second)?;
+            let name = name_of(second)?;
             rest.none_left()?;
             Ok(Statement::ClearQueue { name })
         }
@@ -119,150 +118,70 @@ fn display_command_server(second: &Clause, rest: Clauses) -> Result<Statement, S
     parse_command("DISPLAY QMSTATUS CMDSERV")
 }
 
-/// What `DEFINE` and `ALTER` say of an object besides its attributes.
-struct Given {
-    of_type: ObjectType,
-    attributes: Vec<Clause>,
+/// Source: IBM MQ, "MOVE QLOCAL".
+fn move_queue(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
+    let from = name_of(second)?;
+    let given = rest.among("MOVE QLOCAL", &["TOQLOCAL", "TYPE"])?;
+    let add = given.read("TYPE", |it| word_of(it, &["MOVE", "ADD"]))? == Some("ADD");
+    let to = given
+        .read("TOQLOCAL", name_of)?
+        .ok_or_else(|| required(second, "TOQLOCAL"))?;
+    Ok(Statement::MoveQueue { from, to, add })
 }
 
-/// Selects the attributes that a command can have.
-#[derive(Clone, Copy)]
-enum ObjectType {
-    Kind(ObjectKind),
-    AmqpChannel,
-}
-
-impl ObjectType {
-    const fn kind(self) -> ObjectKind {
-        match self {
-            Self::Kind(kind) => kind,
-            Self::AmqpChannel => ObjectKind::ServerConnectionChannel,
-        }
-    }
-
-    fn attribute(self, word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-        match self {
-            Self::Kind(kind) => kind.attribute(word),
-            Self::AmqpChannel => AmqpChannel::attribute(word),
-        }
-    }
-
-    fn words(self) -> Vec<&'static str> {
-        settable_words(match self {
-            Self::Kind(kind) => kind.attributes(),
-            Self::AmqpChannel => AmqpChannel::attributes(),
-        })
-    }
-
-    fn collector(self) -> Collector {
-        match self {
-            Self::Kind(kind) => Collector::new(kind.to_string()),
-            Self::AmqpChannel => {
-                let word = AttributeValue::Word(AmqpChannel::TYPE.to_owned());
-                Collector {
-                    attributes: [("CHLTYPE", word)].into_iter().collect(),
-                    ..Collector::new("CHANNEL CHLTYPE(AMQP)".to_owned())
-                }
-            }
-        }
-    }
-}
-
-/// Finds the kind of object, so that the attributes can be read. `CHLTYPE` may stand anywhere.
-///
-/// The outer error is the user's, the inner one what we do not have.
-fn kind_and_rest(
+/// Finds the kind of object first, so that the attributes can be read. `CHLTYPE` may stand anywhere.
+fn define_or_alter(
+    verb: &str,
     noun: &str,
     second: &Clause,
     rest: Clauses,
-) -> Result<Result<Given, String>, SyntaxError> {
-    if let Some(kind) = noun_kind(noun) {
-        let attributes: Vec<Clause> = rest.collect();
-        if let ObjectKind::Kept(kept) = kind
-            && let Some(spec) = kept.type_attribute().filter(|_| kept.requires_type())
-            && attributes.iter().all(|c| !spec.is(&c.keyword))
-        {
-            let message = format!("{} is required", spec.keyword);
-            return Err(SyntaxError::at(second.end, "", message));
-        }
-        let of_type = ObjectType::Kind(kind);
-        return Ok(Ok(Given {
-            of_type,
-            attributes,
-        }));
-    }
-    let mut found = None;
-    let mut attributes = Vec::new();
-    for clause in rest {
-        if clause.keyword == "CHLTYPE" {
-            let kind = channel_type(&clause)?;
-            once(&mut found, &clause, kind)?;
-        } else {
-            attributes.push(clause);
-        }
-    }
-    let of_type = match found {
-        Some(ChannelType::Kind(kind)) => ObjectType::Kind(kind),
-        Some(ChannelType::Amqp) => ObjectType::AmqpChannel,
-        Some(ChannelType::NotSupported(what)) => return Ok(Err(what)),
-        None => return Err(SyntaxError::at(second.end, "", "CHLTYPE is required")),
-    };
-    Ok(Ok(Given {
-        of_type,
-        attributes,
-    }))
-}
-
-/// Source: IBM MQ, "MOVE QLOCAL".
-fn move_queue(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    let from = queue_name(second)?;
-    let (mut to, mut kind) = (None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "TOQLOCAL" => once(&mut to, &clause, queue_name(&clause)?)?,
-            "TYPE" => {
-                let word = choice(&clause, &["MOVE", "ADD"], core::convert::identity)?;
-                once(&mut kind, &clause, word)?;
-            }
-            _ => {
-                let error = wrong(&clause, "not a keyword of MOVE QLOCAL");
-                return Err(error.suggest(["TOQLOCAL", "TYPE"]));
-            }
-        }
-    }
-    let missing = || SyntaxError::at(second.end, "", "TOQLOCAL is required");
-    Ok(Statement::MoveQueue {
-        from,
-        to: to.ok_or_else(missing)?,
-        add: kind == Some("ADD"),
-    })
-}
-
-fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
+) -> Result<Statement, SyntaxError> {
     value(second)?;
-    let Given {
-        of_type,
-        attributes,
-    } = match kind_and_rest(noun, second, rest)? {
-        Ok(given) => given,
+    let (mut found, mut clauses) = (noun_kind(noun).map(Ok), Vec::new());
+    for clause in rest {
+        if noun == "CHANNEL" && clause.keyword == "CHLTYPE" {
+            once(&mut found, &clause, channel_type(&clause)?)?;
+        } else {
+            clauses.push(clause);
+        }
+    }
+    let kind = match found.ok_or_else(|| required(second, "CHLTYPE"))? {
+        Ok(kind) => kind,
         Err(what) => return Ok(Statement::NotSupported { what }),
     };
+    if let ObjectKind::Kept(kept) = kind
+        && let Some(spec) = kept.type_attribute().filter(|_| kept.requires_type())
+        && clauses.iter().all(|c| !spec.is(&c.keyword))
+    {
+        return Err(required(second, spec.keyword));
+    }
     let name = object_name(noun, second)?;
+    let clauses = clauses.into_iter().filter(|c| !is_blank_filler(kind, c));
+    let (find, words) = (
+        |word: &str| kind.attribute(word),
+        || settable_words(kind.attributes()),
+    );
+    let mut collector = Collector::new(kind.to_string());
+    if verb == "ALTER" {
+        let force = collector.read_alterations(clauses, find, words)?;
+        return Ok(collector.finish(|attributes| Statement::Alter {
+            kind,
+            name,
+            attributes,
+            force,
+        }));
+    }
     let (mut like, mut replace) = (None, None);
-    let (kind, mut collector) = (of_type.kind(), of_type.collector());
-    for clause in attributes {
+    for clause in clauses {
         match clause.keyword.as_str() {
-            _ if is_blank_filler(kind, &clause) => {}
             "LIKE" => once(&mut like, &clause, object_name(noun, &clause)?)?,
             "REPLACE" | "NOREPLACE" => {
                 no_value(&clause)?;
                 once(&mut replace, &clause, clause.keyword == "REPLACE")?;
             }
-            _ => collector.read(
-                &clause,
-                |w| of_type.attribute(w),
-                || [of_type.words(), vec!["LIKE", "REPLACE", "NOREPLACE"]].concat(),
-            )?,
+            _ => collector.read(&clause, find, || {
+                [words(), vec!["LIKE", "REPLACE", "NOREPLACE"]].concat()
+            })?,
         }
     }
     Ok(collector.finish(|attributes| Statement::Define {
@@ -271,28 +190,6 @@ fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Synta
         attributes,
         like,
         replace: replace.unwrap_or(false),
-    }))
-}
-
-fn alter(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
-    value(second)?;
-    let Given {
-        of_type,
-        attributes,
-    } = match kind_and_rest(noun, second, rest)? {
-        Ok(given) => given,
-        Err(what) => return Ok(Statement::NotSupported { what }),
-    };
-    let name = object_name(noun, second)?;
-    let (kind, mut collector) = (of_type.kind(), of_type.collector());
-    let clauses = attributes.into_iter().filter(|c| !is_blank_filler(kind, c));
-    let words = || of_type.words();
-    let force = collector.read_alterations(clauses, |w| of_type.attribute(w), words)?;
-    Ok(collector.finish(|attributes| Statement::Alter {
-        kind,
-        name,
-        attributes,
-        force,
     }))
 }
 
@@ -306,42 +203,25 @@ fn alter_queue_manager(second: &Clause, rest: Clauses) -> Result<Statement, Synt
 
 fn delete(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     let name = object_name(noun, second)?;
-    let mut kind = noun_kind(noun).map_or(DeleteKind::Channel, DeleteKind::Kind);
-    let holds_messages = noun == "QLOCAL";
-    let (mut purge, mut ignore, mut records, mut chosen) = (None, None, None, None);
-    for clause in rest {
-        match clause.keyword.as_str() {
-            "PURGE" | "NOPURGE" if holds_messages => {
-                no_value(&clause)?;
-                once(&mut purge, &clause, clause.keyword == "PURGE")?;
-            }
-            "CHLTABLE" if noun == "CHANNEL" => {
-                let table = choice(&clause, &["QMGRTAB", "CLNTTAB"], core::convert::identity)?;
-                once(&mut chosen, &clause, ())?;
-                if table == "CLNTTAB" {
-                    kind = DeleteKind::Kind(ObjectKind::Kept(KeptKind::ClientConnection));
-                }
-            }
-            "IGNSTATE" => once(&mut ignore, &clause, yes_no(&clause)?)?,
-            "AUTHREC" => once(&mut records, &clause, yes_no(&clause)?)?,
-            _ => {
-                let words: &[&str] = if holds_messages {
-                    &["PURGE", "NOPURGE", "IGNSTATE", "AUTHREC"]
-                } else if noun == "CHANNEL" {
-                    &["CHLTABLE", "IGNSTATE", "AUTHREC"]
-                } else {
-                    &["IGNSTATE", "AUTHREC"]
-                };
-                let error = wrong(&clause, "not a keyword of DELETE");
-                return Err(error.suggest(words.iter().copied()));
-            }
-        }
-    }
+    let keywords: &[&str] = match noun {
+        "QLOCAL" => &["PURGE", "NOPURGE", "IGNSTATE", "AUTHREC"],
+        "CHANNEL" => &["CHLTABLE", "IGNSTATE", "AUTHREC"],
+        _ => &["IGNSTATE", "AUTHREC"],
+    };
+    let given = rest.among("DELETE", keywords)?;
+    given
+        .either(["PURGE", "NOPURGE"])?
+        .map(no_value)
+        .transpose()?;
+    let kind = match given.read("CHLTABLE", |it| word_of(it, &["QMGRTAB", "CLNTTAB"]))? {
+        Some("CLNTTAB") => Some(ObjectKind::Kept(KeptKind::ClientConnection)),
+        Some(_) | None => noun_kind(noun),
+    };
     Ok(Statement::Delete {
-        kind,
+        kind: kind.map_or(DeleteKind::Channel, DeleteKind::Kind),
         name,
-        purge: purge.unwrap_or(false),
-        ignore_state: ignore.unwrap_or(false),
-        keep_authorities: records == Some(false),
+        purge: given.get("PURGE").is_some(),
+        ignore_state: given.read("IGNSTATE", yes_no)? == Some(true),
+        keep_authorities: given.read("AUTHREC", yes_no)? == Some(false),
     })
 }

@@ -1,10 +1,10 @@
 //! What of a command does nothing here, or is seldom meant, and what an answer says of that.
 
 use ferrymq_objects::{
-    AmqpChannel, NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, is_placeholder,
+    NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, is_placeholder,
     queue_manager_no_effect,
 };
-use ferrymq_types::{AttributeValue, CipherSpec};
+use ferrymq_types::CipherSpec;
 
 use crate::statement::{Pattern, Statement};
 
@@ -29,73 +29,34 @@ impl Statement {
     /// Whether all that it does is to be kept and shown.
     #[must_use]
     pub fn is_in_vain(&self) -> bool {
-        if let Self::Define {
-            kind: ObjectKind::Kept(kind),
-            ..
-        }
-        | Self::Alter {
-            kind: ObjectKind::Kept(kind),
-            ..
-        } = self
-        {
-            return kind.no_effect().is_some();
-        }
-        false
+        matches!(self.attributes(), Some((Some(ObjectKind::Kept(kind)), _)) if kind.no_effect().is_some())
     }
 
     /// What of it has no effect, and why: attributes, or the noun of the whole.
     #[must_use]
     pub fn in_vain(&self) -> Vec<(&str, NoEffect)> {
-        match self {
-            Self::Define {
-                kind, attributes, ..
-            }
-            | Self::Alter {
-                kind, attributes, ..
-            } => {
-                if let ObjectKind::Kept(kept) = kind
-                    && let Some(whole) = kept.no_effect()
-                {
-                    return vec![(kept.noun(), whole)];
-                }
-                let attributes = attributes.iter();
-                attributes
-                    .filter_map(|(k, v)| Some((k, kind.no_effect(k, Some(v))?)))
-                    .collect()
-            }
-            Self::AlterQueueManager { attributes, .. } => attributes
-                .iter()
-                .filter_map(|(k, v)| Some((k, queue_manager_no_effect(k, Some(v))?)))
-                .collect(),
-            Self::SetChannelRule { attributes, .. } => attributes
-                .iter()
+        if let Self::SetChannelRule { attributes, .. } = self {
+            let all = attributes.iter();
+            return all
                 .filter_map(|(k, v)| Some((k, channel_rule_no_effect(k, v)?)))
-                .collect(),
-            Self::ChangeAuthorities { .. }
-            | Self::Delete { .. }
-            | Self::Display(_)
-            | Self::DisplayAuthorities(_)
-            | Self::DisplayRights(_)
-            | Self::StartListener { .. }
-            | Self::StopListener { .. }
-            | Self::StartChannel { .. }
-            | Self::StopChannel { .. }
-            | Self::ResetChannel { .. }
-            | Self::ResolveChannel { .. }
-            | Self::PingChannel { .. }
-            | Self::CheckChannel { .. }
-            | Self::RefreshSecurity
-            | Self::Suspension { .. }
-            | Self::RefreshCluster
-            | Self::RemoveFromCluster { .. }
-            | Self::ClearQueue { .. }
-            | Self::MoveQueue { .. }
-            | Self::ClearTopic { .. }
-            | Self::StopConnection { .. }
-            | Self::PingQueueManager
-            | Self::End
-            | Self::NotSupported { .. } => Vec::new(),
+                .collect();
         }
+        let Some((kind, attributes)) = self.attributes() else {
+            return Vec::new();
+        };
+        if let Some(ObjectKind::Kept(kept)) = kind
+            && let Some(whole) = kept.no_effect()
+        {
+            return vec![(kept.word(), whole)];
+        }
+        let no_effect = |keyword, value| match kind {
+            Some(kind) => kind.no_effect(keyword, Some(value)),
+            None => queue_manager_no_effect(keyword, Some(value)),
+        };
+        attributes
+            .iter()
+            .filter_map(|(k, v)| Some((k, no_effect(k, v)?)))
+            .collect()
     }
 
     /// The lines that follow the answer once the command is done: something that an administrator counts on does not happen here, or
@@ -126,11 +87,12 @@ impl Statement {
             id: "FMQ8055W",
             text: format!("{keyword} is not shown: FerryMQ does not have it."),
         });
-        let shares = self.shares_dead_letter_queue().then(|| OperatorMessage {
+        let mode = self.attributes().and_then(|(_, it)| it.text("DLQMODE"));
+        let shares = (mode == Some("SHARED")).then(|| OperatorMessage {
             id: "FMQ8014W",
             text: "DLQMODE(SHARED) mixes dead letters from several queues, so operators must filter them by origin. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
         });
-        let starts_template = matches!(self, Self::StartChannel { name, .. } if name.as_str() == AmqpChannel::DEFAULT_OBJECT);
+        let starts_template = matches!(self, Self::StartChannel { name, .. } if name.as_str() == ObjectKind::AmqpChannel.default_object());
         let template = starts_template.then(|| OperatorMessage {
             id: "FMQ8029W",
             text: "SYSTEM.DEF.AMQP is a template that no client can use: DEFINE CHANNEL(APP.AMQP) CHLTYPE(AMQP) creates a channel from it.".to_owned(),
@@ -159,12 +121,10 @@ impl Statement {
     /// The warning for an `SSLCIPH` of IBM MQ that FerryMQ never negotiates.
     #[must_use]
     pub fn unsupported_cipher_spec(&self) -> Option<OperatorMessage> {
-        let (Self::Define { attributes, .. } | Self::Alter { attributes, .. }) = self else {
-            return None;
-        };
-        let name = attributes
-            .get("SSLCIPH")?
-            .as_str()
+        let name = self
+            .attributes()?
+            .1
+            .text("SSLCIPH")
             .filter(|name| !name.is_empty())?;
         let why = CipherSpec::parse(name).err()?;
         Some(OperatorMessage {
@@ -184,23 +144,5 @@ impl Statement {
         } else {
             None
         }
-    }
-
-    /// Whether it is a redelivery policy that gives several queues one dead-letter queue.
-    fn shares_dead_letter_queue(&self) -> bool {
-        let (Self::Define {
-            kind: ObjectKind::Redelivery,
-            attributes,
-            ..
-        }
-        | Self::Alter {
-            kind: ObjectKind::Redelivery,
-            attributes,
-            ..
-        }) = self
-        else {
-            return false;
-        };
-        attributes.get("DLQMODE").and_then(AttributeValue::as_str) == Some("SHARED")
     }
 }

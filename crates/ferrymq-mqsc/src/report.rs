@@ -3,7 +3,7 @@
 use ferrymq_objects::{Applied, AttributeValue, CommandError, ObjectClass, OperatorMessage};
 use ferrymq_types::{ReasonCode, mqrccf};
 
-use crate::SyntaxError;
+use crate::error::SyntaxError;
 use crate::found::{DisplayedObject, clean};
 use crate::script::ScriptError;
 use crate::secrets::{SecretMask, Secrets};
@@ -37,12 +37,16 @@ impl Answer {
         }
     }
 
-    fn done(id: &'static str, text: &str) -> Self {
+    /// A command that was done, with this line.
+    #[must_use]
+    pub fn done(id: &'static str, text: &str) -> Self {
         Self::with_reason(id, text.to_owned(), ReasonCode::NONE)
     }
 
-    fn with_reason(id: &'static str, text: String, reason: ReasonCode) -> Self {
-        Self::message(&OperatorMessage { id, text }, reason)
+    /// A command that failed, with this line.
+    #[must_use]
+    pub fn with_reason(id: &'static str, text: impl Into<String>, reason: ReasonCode) -> Self {
+        Self::message(&OperatorMessage::new(id, text), reason)
     }
 
     /// A definition changed.
@@ -335,30 +339,22 @@ impl Answer {
     #[must_use]
     pub fn displayed(display: &Display, objects: Vec<DisplayedObject>) -> Self {
         if objects.is_empty() {
-            let reason = match display.noun {
-                DisplayNoun::ChannelStatus { .. } => mqrccf::CHL_STATUS_NOT_FOUND,
-                DisplayNoun::ChannelRule { .. } => mqrccf::CHLAUTH_NOT_FOUND,
-                DisplayNoun::SubscriptionStatus => ReasonCode::NO_SUBSCRIPTION,
-                DisplayNoun::Connection | DisplayNoun::ConnectionHandles => {
-                    let text = "No connection matches.".to_owned();
-                    return Self::with_reason("AMQ8461E", text, ReasonCode::UNKNOWN_OBJECT_NAME);
-                }
-                DisplayNoun::Queue { .. }
-                | DisplayNoun::ClusterQueue { .. }
-                | DisplayNoun::ClusterQueueManager
-                | DisplayNoun::Channel { .. }
-                | DisplayNoun::Process
-                | DisplayNoun::Redelivery { .. }
-                | DisplayNoun::DeadLetterRule
-                | DisplayNoun::Kept { .. }
-                | DisplayNoun::QueueManager
-                | DisplayNoun::TopicStatus { .. }
-                | DisplayNoun::QueueManagerStatus
-                | DisplayNoun::ListenerStatus
-                | DisplayNoun::QueueHandles
-                | DisplayNoun::QueueStatus => ReasonCode::UNKNOWN_OBJECT_NAME,
+            let (noun, name) = (display.noun, display.name.to_string());
+            return if let DisplayNoun::ChannelStatus { .. } = noun {
+                Self::failed(mqrccf::CHL_STATUS_NOT_FOUND, &name)
+            } else if let DisplayNoun::ChannelRule { .. } = noun {
+                Self::failed(mqrccf::CHLAUTH_NOT_FOUND, &name)
+            } else if noun == DisplayNoun::SubscriptionStatus {
+                Self::failed(ReasonCode::NO_SUBSCRIPTION, &name)
+            } else if noun.is_of_connections() {
+                Self::with_reason(
+                    "AMQ8461E",
+                    "No connection matches.",
+                    ReasonCode::UNKNOWN_OBJECT_NAME,
+                )
+            } else {
+                Self::failed(ReasonCode::UNKNOWN_OBJECT_NAME, &name)
             };
-            return Self::failed(reason, &display.name.to_string());
         }
         Self::found(objects)
     }

@@ -8,8 +8,9 @@ use ferrymq_objects::{AttributeValue, KeptKind, KeptObject, QueueManager};
 use ferrymq_types::QueueName;
 
 use crate::found::{Found, keyed};
+
 use crate::statement::{Display, Pattern};
-use crate::status::{ConnectionStatus, OpenObject, QueueManagerStatus};
+use crate::status::{ConnectionStatus, OpenObject, QueueManagerStatus, ReplicaSummary};
 use crate::status_row::{date, number, shown, status_rows, text, time, word, yes_no};
 
 status_rows! {
@@ -63,6 +64,17 @@ status_rows! {
     "STARTDA", false, false, |q| date(q.started);
     "STARTTI", false, false, |q| time(q.started);
     "STATUS", false, false, |_| word("RUNNING");
+}
+
+// With the keywords of IBM MQ's Native HA.
+status_rows! {
+    REPLICA_STATUS: ReplicaSummary;
+    "BACKLOG", true, false, |r| number(r.lag_bytes.div_ceil(1024));
+    "INSTANCE", false, false, |r| text(&r.active_node);
+    "INSYNC", false, false, |r| yes_no(r.in_sync == r.total);
+    "QUORUM", false, false, |r| text(&format!("{}/{}", r.in_sync, r.total));
+    // Only the active replica runs commands.
+    "ROLE", false, false, |_| word("ACTIVE");
 }
 
 /// `CONN`.
@@ -187,5 +199,13 @@ pub(crate) fn queue_manager_status(
     let first = vec![("QMNAME", AttributeValue::text(name))];
     let all = shown(QUEUE_MANAGER_STATUS, status);
     let heading = "AMQ8705I: Display Queue Manager Status Details.";
-    keyed(heading, first, &["STATUS"], all)
+    let mut found = keyed(heading, first, &["STATUS"], all);
+    // The state of the replicas is always shown.
+    found.keys.extend(
+        status
+            .replicas
+            .iter()
+            .flat_map(|it| shown(REPLICA_STATUS, it)),
+    );
+    found
 }

@@ -2,9 +2,10 @@
 
 use core::fmt;
 
+use ferrymq_objects::status::{StopMode, StopStatus};
 use ferrymq_objects::{
     Action, AttributeSpec, Attributes, AuthorityChange, AuthorityObject, AuthorityProfile,
-    ChannelRuleType, DeleteKind, Entity, KeptKind, ObjectKind, RuleChange,
+    ChannelRuleType, DeleteKind, Entity, KeptKind, ObjectKind, RuleChange, word_enum,
 };
 use ferrymq_types::{
     ChannelName, ClusterName, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId, mqrccf,
@@ -262,28 +263,6 @@ pub enum MemberName {
     Id(String),
 }
 
-/// How a channel is stopped. `MODE`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum StopMode {
-    /// `QUIESCE`: after the current batch.
-    #[default]
-    Quiesce,
-    /// `FORCE`: at once; may leave a batch in doubt.
-    Force,
-    /// `TERMINATE`: as `FORCE`, and the task ends.
-    Terminate,
-}
-
-/// What a stopped channel is then. `STATUS`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum StopStatus {
-    /// `STOPPED`: until it is started by hand, over restarts too.
-    #[default]
-    Stopped,
-    /// `INACTIVE`: until anything starts it.
-    Inactive,
-}
-
 /// What becomes of batches in doubt. `ACTION`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResolveAction {
@@ -292,6 +271,7 @@ pub enum ResolveAction {
     /// `BACKOUT`: the partner has them not, they are sent again.
     Backout,
 }
+word_enum!(pub ResolveAction: "COMMIT" = Commit, "BACKOUT" = Backout);
 
 /// `DISPLAY`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -310,6 +290,21 @@ pub struct Display {
     pub transmission_queue: Option<String>,
     /// Attributes of IBM MQ that were asked for and are not here; the answer says so.
     pub missing: Vec<String>,
+}
+
+impl Display {
+    /// Shows all attributes of what `name` matches.
+    pub(crate) const fn all_of(noun: DisplayNoun, name: Pattern) -> Self {
+        Self {
+            noun,
+            name,
+            filter: None,
+            requested: Requested::All,
+            connection_name: None,
+            transmission_queue: None,
+            missing: Vec::new(),
+        }
+    }
 }
 
 /// What `DISPLAY` is about.
@@ -379,7 +374,26 @@ pub enum DisplayNoun {
     },
     /// `SBSTATUS`.
     SubscriptionStatus,
+    /// `APSTATUS`: an asterisk anywhere in the name stands for any characters.
+    ApplicationStatus {
+        /// `TYPE`.
+        view: ApplicationView,
+    },
 }
+
+/// What `DISPLAY APSTATUS` shows. `TYPE`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ApplicationView {
+    /// `APPL`: each application in the whole uniform cluster.
+    Application,
+    /// `QMGR`: each application on each member.
+    QueueManager,
+    /// `LOCAL`: each session with this queue manager.
+    Local,
+    /// `HOME`: the names that one member serves. IBM MQ has no such type.
+    Home,
+}
+word_enum!(pub ApplicationView: "APPL" = Application, "QMGR" = QueueManager, "LOCAL" = Local, "HOME" = Home);
 
 /// What `DISPLAY TPSTATUS` shows of topics. `TYPE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -391,21 +405,7 @@ pub enum TopicView {
     /// `PUB`: who has it open to publish.
     Publishers,
 }
-
-impl TopicView {
-    /// All of them.
-    pub const ALL: [Self; 3] = [Self::Topic, Self::Subscriptions, Self::Publishers];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Topic => "TOPIC",
-            Self::Subscriptions => "SUB",
-            Self::Publishers => "PUB",
-        }
-    }
-}
+word_enum!(pub TopicView: "TOPIC" = Topic, "SUB" = Subscriptions, "PUB" = Publishers);
 
 /// The forms of `DISPLAY CHSTATUS`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -417,18 +417,7 @@ pub enum StatusView {
     /// `SHORT`: the state of what runs, and no more.
     Short,
 }
-
-impl StatusView {
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Current => "CURRENT",
-            Self::Saved => "SAVED",
-            Self::Short => "SHORT",
-        }
-    }
-}
+word_enum!(pub StatusView: "CURRENT" = Current, "SAVED" = Saved, "SHORT" = Short);
 
 /// Which attributes `DISPLAY` shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -528,43 +517,8 @@ pub enum Operator {
     /// `EXG`: a list contains no item like the generic value.
     ExcludesLike,
 }
-
-impl Operator {
-    /// Every operator.
-    pub const ALL: [Self; 12] = [
-        Self::Less,
-        Self::Greater,
-        Self::LessOrEqual,
-        Self::GreaterOrEqual,
-        Self::Equal,
-        Self::NotEqual,
-        Self::Like,
-        Self::NotLike,
-        Self::Contains,
-        Self::Excludes,
-        Self::ContainsLike,
-        Self::ExcludesLike,
-    ];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Less => "LT",
-            Self::Greater => "GT",
-            Self::LessOrEqual => "LE",
-            Self::GreaterOrEqual => "GE",
-            Self::Equal => "EQ",
-            Self::NotEqual => "NE",
-            Self::Like => "LK",
-            Self::NotLike => "NL",
-            Self::Contains => "CT",
-            Self::Excludes => "EX",
-            Self::ContainsLike => "CTG",
-            Self::ExcludesLike => "EXG",
-        }
-    }
-}
+word_enum!(pub Operator: "LT" = Less, "GT" = Greater, "LE" = LessOrEqual, "GE" = GreaterOrEqual, "EQ" = Equal, "NE" = NotEqual,
+    "LK" = Like, "NL" = NotLike, "CT" = Contains, "EX" = Excludes, "CTG" = ContainsLike, "EXG" = ExcludesLike);
 
 /// What an attribute is compared with.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -589,6 +543,24 @@ impl Statement {
             reason,
             ReasonCode::UNKNOWN_OBJECT_NAME | mqrccf::CHANNEL_NOT_FOUND
         )
+    }
+
+    /// The attributes of a `DEFINE` or an `ALTER`, with the kind of their object; `None` is the queue manager.
+    #[must_use]
+    pub const fn attributes(&self) -> Option<(Option<ObjectKind>, &Attributes)> {
+        if let Self::Define {
+            kind, attributes, ..
+        }
+        | Self::Alter {
+            kind, attributes, ..
+        } = self
+        {
+            Some((Some(*kind), attributes))
+        } else if let Self::AlterQueueManager { attributes, .. } = self {
+            Some((None, attributes))
+        } else {
+            None
+        }
     }
 
     /// The change of the definitions that it asks for; `None` if it asks for none.
@@ -679,49 +651,6 @@ impl Statement {
     }
 }
 
-impl StopMode {
-    /// Every mode.
-    pub const ALL: [Self; 3] = [Self::Quiesce, Self::Force, Self::Terminate];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Quiesce => "QUIESCE",
-            Self::Force => "FORCE",
-            Self::Terminate => "TERMINATE",
-        }
-    }
-}
-
-impl StopStatus {
-    /// Every status.
-    pub const ALL: [Self; 2] = [Self::Stopped, Self::Inactive];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Stopped => "STOPPED",
-            Self::Inactive => "INACTIVE",
-        }
-    }
-}
-
-impl ResolveAction {
-    /// Both.
-    pub const ALL: [Self; 2] = [Self::Commit, Self::Backout];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Commit => "COMMIT",
-            Self::Backout => "BACKOUT",
-        }
-    }
-}
-
 /// The words by which commands may set attributes: keywords, synonyms, and the opposites of flags.
 pub(crate) fn settable_words<'a>(
     specs: impl IntoIterator<Item = &'a AttributeSpec>,
@@ -734,6 +663,15 @@ pub(crate) fn settable_words<'a>(
 }
 
 impl DisplayNoun {
+    /// Whether it shows the sessions of applications.
+    #[must_use]
+    pub const fn is_of_connections(self) -> bool {
+        matches!(
+            self,
+            Self::Connection | Self::ConnectionHandles | Self::ApplicationStatus { .. }
+        )
+    }
+
     /// Whether there is one of it, which has no name in the command.
     #[must_use]
     pub const fn is_nameless(self) -> bool {

@@ -3,8 +3,7 @@
 use core::fmt;
 
 use ferrymq_objects::{
-    AmqpChannel, AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind,
-    flag_word, quote,
+    AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind, flag_word, quote,
 };
 
 use crate::statement::{
@@ -51,7 +50,6 @@ fn write_object(
     verb: &str,
     kind: ObjectKind,
     name: &str,
-    attributes: &Attributes,
 ) -> fmt::Result {
     // Its one command replaces what is there.
     let verb = if kind == ObjectKind::Kept(KeptKind::Policy) {
@@ -60,11 +58,7 @@ fn write_object(
         verb
     };
     write!(f, "{verb} {}({})", kind.noun(), quote(name))?;
-    // An AMQP channel has its type among the attributes.
-    match kind
-        .channel_type()
-        .filter(|_| !AmqpChannel::is_named_in(attributes))
-    {
+    match kind.channel_type() {
         Some(of_type) => write!(f, " CHLTYPE({of_type})"),
         None => Ok(()),
     }
@@ -81,7 +75,7 @@ impl fmt::Display for Statement {
                 like,
                 replace,
             } => {
-                write_object(f, "DEFINE", *kind, name, attributes)?;
+                write_object(f, "DEFINE", *kind, name)?;
                 if let Some(like) = like {
                     write!(f, " LIKE({})", quote(like))?;
                 }
@@ -95,7 +89,7 @@ impl fmt::Display for Statement {
                 attributes,
                 force,
             } => {
-                write_object(f, "ALTER", *kind, name, attributes)?;
+                write_object(f, "ALTER", *kind, name)?;
                 write_attributes(f, attributes)?;
                 write_if(f, *force, "FORCE")
             }
@@ -345,7 +339,7 @@ impl fmt::Display for Display {
                 }
             }
             DisplayNoun::Kept { kind, of_type } => {
-                write!(f, "DISPLAY {}({name})", kind.noun())?;
+                write!(f, "DISPLAY {}({name})", kind.word())?;
                 if let (Some(spec), Some(of_type)) = (kind.type_attribute(), of_type) {
                     write!(f, " {}({of_type})", spec.keyword)?;
                 }
@@ -360,16 +354,14 @@ impl fmt::Display for Display {
             }
             DisplayNoun::SubscriptionStatus => write!(f, "DISPLAY SBSTATUS({name})")?,
             DisplayNoun::QueueManagerStatus => f.write_str("DISPLAY QMSTATUS")?,
-            DisplayNoun::Connection => match self.application_view() {
-                Some(view) => write!(f, "DISPLAY APSTATUS({name}) TYPE({})", view.word())?,
-                None => write!(f, "DISPLAY CONN({name})")?,
-            },
+            DisplayNoun::ApplicationStatus { view } => {
+                write!(f, "DISPLAY APSTATUS({name}) TYPE({})", view.word())?
+            }
+            DisplayNoun::Connection => write!(f, "DISPLAY CONN({name})")?,
             DisplayNoun::ConnectionHandles => write!(f, "DISPLAY CONN({name}) TYPE(HANDLE)")?,
             DisplayNoun::ListenerStatus => write!(f, "DISPLAY LSSTATUS({name})")?,
         }
-        if let Some(connection) = &self.connection_name
-            && !self.is_application_status()
-        {
+        if let Some(connection) = &self.connection_name {
             write!(f, " CONNAME({})", quote(connection))?;
         }
         if let Some(queue) = &self.transmission_queue {

@@ -3,24 +3,36 @@
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
 
-use ferrymq_objects::{AttributeValue, KeptObject, MessageCompression, ObjectKind};
-use ferrymq_types::{
-    ChannelName, CorrelationId, QueueManagerName, QueueName, Timestamp, UnitOfWorkId,
+use ferrymq_objects::status::{
+    Averages, ChannelState, ChannelStatus, QueueStatistics, TopicStatus,
 };
+use ferrymq_objects::{MessageCompression, ObjectKind};
+use ferrymq_types::{ChannelName, QueueManagerName, QueueName, Timestamp};
+
+use crate::application_display::ApplicationStatus;
+use crate::holds::Diagnosis;
 
 /// What runs at the moment of a DISPLAY.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuntimeStatus {
     /// Local queues; one that is missing here is shown as empty and not open.
-    pub queues: BTreeMap<QueueName, QueueStatus>,
+    pub queues: BTreeMap<QueueName, QueueStatistics>,
+    /// The time of the display, for `MSGAGE`.
+    pub now: Timestamp,
     /// Channel instances, current and saved. Rows in state `INACTIVE` are shown by `SAVED` only.
-    pub channels: Vec<ChannelStatus>,
+    pub channels: Vec<ChannelInstance>,
     /// `RESETSEQ` of channels that are to be reset at their next start.
     pub resets: BTreeMap<ChannelName, u32>,
     /// The queue manager itself; needed for `CONN`, `LSSTATUS` and `QMSTATUS` alone.
     pub queue_manager: QueueManagerStatus,
     /// Who publishes and subscribes; needed for `SUB`, `SBSTATUS` and `TPSTATUS` alone.
-    pub topics: TopicRuntime,
+    pub topics: TopicStatus,
+    /// Why channels do not send; needed for `CHSTATUS` and `QSTATUS` alone.
+    pub diagnosis: Diagnosis,
+    /// For `VERSION` of `CLUSQMGR`: the release that runs each queue manager, such as `0.3.0`.
+    pub releases: BTreeMap<QueueManagerName, String>,
+    /// For `APSTATUS`.
+    pub applications: ApplicationStatus,
 }
 
 /// A queue manager at run time.
@@ -34,6 +46,21 @@ pub struct QueueManagerStatus {
     pub connections: Vec<ConnectionStatus>,
     /// What they have open; needed for `TYPE(HANDLE)` alone.
     pub open: Vec<OpenObject>,
+    /// Its replicas, if it is replicated.
+    pub replicas: Option<ReplicaSummary>,
+}
+
+/// The replicas of a queue manager, as the active one sees them.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ReplicaSummary {
+    /// `INSTANCE`: the node of the active replica.
+    pub active_node: String,
+    /// The first number of `QUORUM`: voting replicas that are in sync.
+    pub in_sync: usize,
+    /// The second number of `QUORUM`: all replicas.
+    pub total: usize,
+    /// The largest lag of a replica. `BACKLOG` shows it in KiB.
+    pub lag_bytes: u64,
 }
 
 /// A queue that a session has open.
@@ -70,287 +97,68 @@ pub struct ConnectionStatus {
     pub address: String,
 }
 
-/// Topics and subscriptions at run time.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TopicRuntime {
-    /// Subscriptions of commands and of applications.
-    pub subscriptions: Vec<SubscriptionStatus>,
-    /// Topics that applications have open.
-    pub publishers: Vec<PublisherStatus>,
-    /// Topics with a retained publication.
-    pub retained: Vec<String>,
-}
-
-/// A subscription at run time.
+/// An instance of a channel, with what its agent does not know.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SubscriptionStatus {
-    /// What it asks for.
-    pub definition: KeptObject,
-    /// `SUBTYPE(ADMIN)`, else `SUBTYPE(API)`.
-    pub is_administrative: bool,
-    /// `DURABLE`.
-    pub is_durable: bool,
-    /// `SUBID`.
-    pub id: CorrelationId,
-    /// Its whole topic string.
-    pub topic: String,
-    /// The name of its queue.
-    pub destination: String,
-    /// `ACTCONN`: the connection that has it open.
-    pub connection: Option<u64>,
-    /// `NUMMSGS`.
-    pub messages: u64,
-    /// `LMSGDATE`, `LMSGTIME`.
-    pub last_message: Option<Timestamp>,
-    /// `RESMDATE`, `RESMTIME`.
-    pub resumed: Option<Timestamp>,
-    /// `CRDATE`, `CRTIME`.
-    pub created: Timestamp,
+pub struct ChannelInstance {
+    /// `CHLTYPE`.
+    pub channel_type: ObjectKind,
+    /// What its agent reports, or else what is stored or counted.
+    pub status: ChannelStatus,
+    /// Whether it has an agent. Only then does `status` have negotiated values and averages.
+    pub has_agent: bool,
+    /// Empty without a connection.
+    pub link: Link,
+    /// `KAINT`, as it is defined; `None` is `AUTO`.
+    pub keep_alive: Option<u64>,
 }
 
-/// A topic that an application has open.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PublisherStatus {
-    /// Its topic string.
-    pub topic: String,
-    /// `ACTCONN`.
-    pub connection: u64,
-    /// `NUMPUBS`.
-    pub publications: u64,
-    /// `LPUBDATE`, `LPUBTIME`.
-    pub last: Option<Timestamp>,
-}
-
-/// A local queue at run time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct QueueStatus {
-    /// `CURDEPTH`, messages, uncommitted ones included.
-    pub current_depth: u64,
-    /// Uncommitted puts and gets. `UNCOM` says whether there are any.
-    pub uncommitted: u64,
-    /// `IPPROCS`: handles open for input.
-    pub input_handles: u64,
-    /// `OPPROCS`: handles open for output.
-    pub output_handles: u64,
-    /// `MSGAGE`, seconds; `None` on an empty queue.
-    pub oldest_message_age_seconds: Option<u64>,
-    /// `LGETDATE`, `LGETTIME`.
-    pub last_get: Option<Timestamp>,
-    /// `LPUTDATE`, `LPUTTIME`.
-    pub last_put: Option<Timestamp>,
-    /// `DELAYED`: messages that failed and wait until they are delivered again.
-    pub delayed: u64,
-    /// `HELD`: messages that are to leave the queue and that no other takes.
-    pub held: u64,
-    /// `DEAD`: dead messages.
-    pub dead: u64,
-    /// `UNATTEND`: dead messages that no rule and no operator sees to.
-    pub unattended: u64,
-    /// `FAULTED`: a message stopped the queue.
-    pub faulted: bool,
-    /// Its trigger of `TRIGTYPE(DEPTH)` fired and switched itself off: shown as `NOTRIGGER`.
-    pub trigger_used: bool,
-}
-
-/// The state of a channel. `STATUS`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum ChannelState {
-    /// Never run, or ended normally.
-    #[default]
-    Inactive,
-    /// Its task begins.
-    Initializing,
-    /// It waits for its turn.
-    Starting,
-    /// It connects and negotiates.
-    Binding,
-    /// It waits for its partner's call.
-    Requesting,
-    /// It moves messages or waits for some.
-    Running,
-    /// The receiver waits between attempts to put a message.
-    Paused,
-    /// It ends.
-    Stopping,
-    /// It waits for its next attempt.
-    Retrying,
-    /// Until it is started by hand.
-    Stopped,
-}
-
-impl ChannelState {
-    /// Its word.
+impl ChannelInstance {
+    /// An instance without an agent or a connection.
     #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Inactive => "INACTIVE",
-            Self::Initializing => "INITIALIZING",
-            Self::Starting => "STARTING",
-            Self::Binding => "BINDING",
-            Self::Requesting => "REQUESTING",
-            Self::Running => "RUNNING",
-            Self::Paused => "PAUSED",
-            Self::Stopping => "STOPPING",
-            Self::Retrying => "RETRYING",
-            Self::Stopped => "STOPPED",
+    pub fn new(channel: ChannelName, channel_type: ObjectKind, state: ChannelState) -> Self {
+        let status = ChannelStatus::new(channel, state);
+        Self {
+            channel_type,
+            status,
+            has_agent: false,
+            link: Link::default(),
+            keep_alive: None,
         }
+    }
+
+    /// Whether its task runs. `MCASTAT`.
+    #[must_use]
+    pub const fn is_running(&self) -> bool {
+        !matches!(
+            self.status.state,
+            ChannelState::Inactive | ChannelState::Stopped | ChannelState::Retrying
+        )
     }
 }
 
-/// An instance of a channel. Negotiated values are `None` before the bind.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ChannelStatus {
-    /// `CHANNEL`.
-    pub name: ChannelName,
-    /// `CHLTYPE`.
-    pub channel_type: ObjectKind,
-    /// `STATUS`.
-    pub state: ChannelState,
-    /// `CONNAME`: the partner's address.
-    pub connection_name: String,
-    /// `RQMNAME`: the partner, if it is known.
-    pub remote_queue_manager: Option<QueueManagerName>,
-    /// `RVERSION`: the partner's release, two decimal digits each of version, release, modification and fix; 0 is not known.
-    pub remote_version: u32,
+/// The connection of a channel instance.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Link {
     /// `JOBNAME`: the process that it runs in.
     pub job: String,
     /// `MCAUSER`: with whose authority it acts; empty is the queue manager.
     pub user: String,
-    /// `RAPPLTAG`, of a server-connection channel: the application.
-    pub application: Option<String>,
-    /// `CURSHCNV`, of a server-connection channel: sessions and calls that share the connection.
-    pub conversations: Option<u64>,
-    /// `XMITQ` of a sender.
-    pub transmission_queue: Option<QueueName>,
-    /// `INDOUBT`: a batch waits for its confirmation.
-    pub in_doubt: bool,
-    /// `CURLUWID`: the current batch, or the one in doubt.
-    pub current_luwid: UnitOfWorkId,
-    /// `CURMSGS`: its messages.
-    pub current_messages: u64,
-    /// `CURSEQNO`: the number of the last message sent or received.
-    pub current_sequence: u64,
-    /// `LSTLUWID`: the last batch that was confirmed.
-    pub last_luwid: UnitOfWorkId,
-    /// `LSTSEQNO`: the number of its last message.
-    pub last_sequence: u64,
-    /// `MSGS` since the start.
-    pub messages: u64,
-    /// `BATCHES` since the start.
-    pub batches: u64,
-    /// `BYTSSENT` since the start.
-    pub bytes_sent: u64,
-    /// `BYTSRCVD` since the start.
-    pub bytes_received: u64,
-    /// `SHORTRTS`, of a sender.
-    pub short_retries_left: Option<u64>,
-    /// `LONGRTS`, of a sender.
-    pub long_retries_left: Option<u64>,
-    /// `CHSTADA`, `CHSTATI`.
-    pub started: Option<Timestamp>,
-    /// `LSTMSGDA`, `LSTMSGTI`.
-    pub last_message: Option<Timestamp>,
-    /// `BUFSSENT`: frames sent since the connection was made.
-    pub buffers_sent: u64,
-    /// `BUFSRCVD`: frames received since then.
-    pub buffers_received: u64,
-    /// `XBATCHSZ`: messages of a batch, over the last few and over many.
-    pub average_batch_size: Option<[u64; 2]>,
-    /// `NETTIME`: microseconds to the partner and back, of heartbeats; as above.
-    pub network_time: Option<[u64; 2]>,
-    /// `XQTIME`: microseconds that messages waited on the transmission queue of a sender; as above.
-    pub queue_time: Option<[u64; 2]>,
-    /// `COMPMSG`: as was negotiated, and as the last message travelled.
-    pub message_compression: Option<[MessageCompression; 2]>,
-    /// `COMPRATE`: percent that messages were made smaller by; over the last few and over many.
-    pub compression_rate: Option<[u64; 2]>,
-    /// `COMPTIME`: microseconds that compressing or unfolding a message took; as above.
-    pub compression_time: Option<[u64; 2]>,
-    /// `XQMSGSA`: messages that wait on the transmission queue of a sender.
-    pub messages_available: Option<u64>,
-    /// `BATCHSZ`, negotiated.
-    pub batch_size: Option<u32>,
-    /// `BATCHWND`, negotiated.
-    pub batch_window: Option<u32>,
-    /// `HBINT`, seconds, negotiated.
-    pub heartbeat_interval: Option<u32>,
-    /// `MAXMSGL`, bytes, negotiated.
-    pub max_message_length: Option<u32>,
-    /// `NPMSPEED`, negotiated.
-    pub non_persistent_message_speed: Option<ferrymq_objects::MessageSpeed>,
-    /// `KAINT`, as it is defined.
-    pub keep_alive: AttributeValue,
+    /// `RAPPLTAG` and `CURSHCNV` of an application: its name, and the sessions and calls that share the connection.
+    pub application: Option<(String, u64)>,
     /// `LOCLADDR`: the address at this end.
-    pub local_address: String,
-    /// `SECPROT`: `NONE`, `TLSV12` or `TLSV13`.
-    pub security_protocol: &'static str,
+    pub local_address: Option<SocketAddr>,
     /// `SSLCIPH`: the name of the cipher suite.
-    pub ssl_cipher: String,
-    /// `SSLPEER`: the subject of the partner's certificate, printed.
-    pub ssl_peer: String,
-    /// `SSLCERTI`: its issuer, printed.
-    pub ssl_cert_issuer: String,
-    /// `SUBSTATE`: what it does just now, such as `MQGET`; empty for nothing in particular.
-    pub substate: String,
-    /// `STOPREQ`.
-    pub stop_requested: bool,
-    /// `MCASTAT`: whether its task runs.
-    pub mca_running: bool,
-}
-
-impl ChannelStatus {
-    /// An instance that has not done anything yet.
-    #[must_use]
-    pub fn new(name: ChannelName, channel_type: ObjectKind, state: ChannelState) -> Self {
-        Self {
-            name,
-            channel_type,
-            state,
-            connection_name: String::new(),
-            remote_queue_manager: None,
-            remote_version: 0,
-            job: String::new(),
-            user: String::new(),
-            application: None,
-            conversations: None,
-            transmission_queue: None,
-            in_doubt: false,
-            current_luwid: UnitOfWorkId::NONE,
-            current_messages: 0,
-            current_sequence: 0,
-            last_luwid: UnitOfWorkId::NONE,
-            last_sequence: 0,
-            messages: 0,
-            batches: 0,
-            bytes_sent: 0,
-            bytes_received: 0,
-            short_retries_left: None,
-            long_retries_left: None,
-            started: None,
-            last_message: None,
-            buffers_sent: 0,
-            buffers_received: 0,
-            average_batch_size: None,
-            network_time: None,
-            queue_time: None,
-            message_compression: None,
-            compression_rate: None,
-            compression_time: None,
-            messages_available: None,
-            batch_size: None,
-            batch_window: None,
-            heartbeat_interval: None,
-            max_message_length: None,
-            non_persistent_message_speed: None,
-            keep_alive: AttributeValue::Word("AUTO".to_owned()),
-            local_address: String::new(),
-            security_protocol: "NONE",
-            ssl_cipher: String::new(),
-            ssl_peer: String::new(),
-            ssl_cert_issuer: String::new(),
-            substate: String::new(),
-            stop_requested: false,
-            mca_running: false,
-        }
-    }
+    pub cipher_suite: Option<&'static str>,
+    /// `SSLCERTI`: the issuer of the partner's certificate.
+    pub issuer: String,
+    /// `BUFSSENT`.
+    pub frames_sent: u64,
+    /// `BUFSRCVD`.
+    pub frames_received: u64,
+    /// The second value of `COMPMSG`: how the last message travelled.
+    pub last_compression: MessageCompression,
+    /// `COMPRATE`: percent that messages were made smaller by.
+    pub compression_rate: Averages,
+    /// `COMPTIME`: microseconds that compressing or unfolding a message took.
+    pub compression_time: Averages,
 }

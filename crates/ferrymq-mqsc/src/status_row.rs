@@ -81,6 +81,10 @@ pub(crate) const fn plain(keyword: &'static str, number: bool) -> Shown {
     }
 }
 
+pub(crate) fn keywords<T>(rows: &[StatusRow<T>]) -> Vec<Shown> {
+    rows.iter().map(|it| plain(it.keyword, it.number)).collect()
+}
+
 pub(crate) fn shown<T>(
     rows: &'static [StatusRow<T>],
     of: &T,

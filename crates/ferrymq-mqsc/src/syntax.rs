@@ -1,6 +1,6 @@
 //! Parses a command, and shows its syntax error without passwords.
 
-use crate::SyntaxError;
+use crate::error::SyntaxError;
 use crate::parse::parse_command;
 use crate::secrets::Secrets;
 use crate::statement::Statement;

@@ -2,8 +2,8 @@
 
 use ferrymq_types::TopicString;
 
-use crate::SyntaxError;
-use crate::clauses::{Clauses, choice, once, value, wrong};
+use crate::clauses::{Clauses, required, value, word_of};
+use crate::error::SyntaxError;
 use crate::lex::Clause;
 use crate::statement::Statement;
 
@@ -19,24 +19,9 @@ pub(crate) fn topic_string(clause: &Clause) -> Result<String, SyntaxError> {
 /// `CLEAR TOPICSTR(...) CLRTYPE(RETAINED)`. What is retained is this queue manager's, whatever `SCOPE` says.
 pub(crate) fn clear_topic(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     let topic = topic_string(second)?;
-    let (mut cleared, mut scope) = (None, None);
-    for clause in rest {
-        let (slot, words): (_, &[&'static str]) = match clause.keyword.as_str() {
-            "CLRTYPE" => (&mut cleared, &["RETAINED"]),
-            "SCOPE" => (&mut scope, &["LOCAL", "GLOBAL"]),
-            _ => {
-                let error = wrong(&clause, "not a keyword of CLEAR TOPICSTR");
-                return Err(error.suggest(["CLRTYPE", "SCOPE"]));
-            }
-        };
-        once(
-            slot,
-            &clause,
-            choice(&clause, words, core::convert::identity)?,
-        )?;
-    }
-    if cleared.is_none() {
-        return Err(SyntaxError::at(second.end, "", "CLRTYPE is required"));
-    }
+    let given = rest.among("CLEAR TOPICSTR", &["CLRTYPE", "SCOPE"])?;
+    given.read("SCOPE", |it| word_of(it, &["LOCAL", "GLOBAL"]))?;
+    let cleared = given.read("CLRTYPE", |it| word_of(it, &["RETAINED"]))?;
+    cleared.ok_or_else(|| required(second, "CLRTYPE"))?;
     Ok(Statement::ClearTopic { topic })
 }

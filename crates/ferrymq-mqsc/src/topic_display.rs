@@ -4,21 +4,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{
-    AttributeProblem, AttributeValue, BASE_TOPIC, KeptKind, QueueManager, TopicTree,
-};
+use ferrymq_objects::status::{ConnectionId, PublisherStatus, SubscriptionStatus, TopicStatus};
+use ferrymq_objects::{AttributeValue, BASE_TOPIC, KeptKind, QueueManager, TopicTree};
 use ferrymq_types::{topic_and_above, topic_matches};
 
 use crate::found::{Found, kept, keyed};
 use crate::statement::{Display, Pattern, TopicView};
-use crate::status::{PublisherStatus, RuntimeStatus, SubscriptionStatus, TopicRuntime};
+use crate::status::RuntimeStatus;
 use crate::status_row::{
-    Shown, StatusRow, date, number, plain, shown, status_rows, text, time, word, yes_no,
+    Shown, date, keywords, number, plain, shown, status_rows, text, time, word, yes_no,
 };
 
 /// `ACTCONN`; zeros for none.
-fn connection(id: Option<u64>) -> Option<AttributeValue> {
-    text(&format!("{:048X}", id.unwrap_or(0)))
+fn connection(id: Option<ConnectionId>) -> Option<AttributeValue> {
+    text(&format!("{:048X}", id.map_or(0, |it| it.0)))
 }
 
 status_rows! {
@@ -54,64 +53,27 @@ status_rows! {
 pub(crate) struct TopicNode<'a> {
     topic: &'a str,
     tree: &'a TopicTree,
-    runtime: &'a TopicRuntime,
+    runtime: &'a TopicStatus,
 }
 
 /// What `TYPE(TOPIC)` shows; all but the first are as `TopicAttributes` says, or counted.
-const TOPIC_WORDS: [(&str, bool); 16] = [
-    ("ADMIN", false),
-    ("DEFPRTY", true),
-    ("DEFPSIST", false),
-    ("DURSUB", false),
-    ("MDURMDL", false),
-    ("MNDURMDL", false),
-    ("NPMSGDLV", false),
-    ("PMSGDLV", false),
-    ("PUB", false),
-    ("PUBCOUNT", true),
-    ("PUBSCOPE", false),
-    ("RETAINED", false),
-    ("SUB", false),
-    ("SUBCOUNT", true),
-    ("SUBSCOPE", false),
-    ("USEDLQ", false),
+const TOPIC_WORDS: [&str; 16] = [
+    "ADMIN", "DEFPRTY", "DEFPSIST", "DURSUB", "MDURMDL", "MNDURMDL", "NPMSGDLV", "PMSGDLV", "PUB",
+    "PUBCOUNT", "PUBSCOPE", "RETAINED", "SUB", "SUBCOUNT", "SUBSCOPE", "USEDLQ",
 ];
 
 /// The words of IBM MQ that are not shown, or not of everything that runs.
-const NOT_SUPPORTED: [&str; 8] = [
+pub(crate) const TOPIC_STATUS_NOT_SUPPORTED: &[&str] = &[
     "CLROUTE", "CLUSTER", "COMMINFO", "DEFPRESP", "MCAST", "MCASTREL", "PUBSCOPE", "SUBSCOPE",
 ];
 
-fn of_status<T>(rows: &'static [StatusRow<T>]) -> impl Iterator<Item = (&'static str, bool)> {
-    rows.iter().map(|row| (row.keyword, row.number))
-}
-
-fn words_of(view: TopicView) -> Vec<(&'static str, bool)> {
+pub(crate) fn topic_keywords(view: TopicView) -> Vec<Shown> {
+    let of_topic = |word| plain(word, matches!(word, "DEFPRTY" | "PUBCOUNT" | "SUBCOUNT"));
     match view {
-        TopicView::Topic => TOPIC_WORDS.to_vec(),
-        TopicView::Subscriptions => of_status(SUBSCRIPTION_STATUS).collect(),
-        TopicView::Publishers => of_status(PUBLISHER_STATUS).collect(),
+        TopicView::Topic => TOPIC_WORDS.map(of_topic).to_vec(),
+        TopicView::Subscriptions => keywords(SUBSCRIPTION_STATUS),
+        TopicView::Publishers => keywords(PUBLISHER_STATUS),
     }
-}
-
-/// The attribute that a word means in `DISPLAY TPSTATUS`.
-pub(crate) fn topic_status_word(view: TopicView, word: &str) -> Result<Shown, AttributeProblem> {
-    let all = words_of(view).into_iter().chain([("TOPICSTR", false)]);
-    let found = all.into_iter().find(|(keyword, _)| *keyword == word);
-    found
-        .map(|(keyword, number)| plain(keyword, number))
-        .ok_or(if NOT_SUPPORTED.contains(&word) {
-            AttributeProblem::NotSupported
-        } else {
-            AttributeProblem::Unknown
-        })
-}
-
-pub(crate) fn topic_status_words(view: TopicView) -> Vec<&'static str> {
-    words_of(view)
-        .into_iter()
-        .map(|(keyword, _)| keyword)
-        .collect()
 }
 
 /// `DISPLAY SUB`: those of commands, as they are defined, and those that only the queue manager knows.
@@ -151,7 +113,7 @@ pub(crate) fn subscriptions(
 }
 
 /// `DISPLAY SBSTATUS`.
-pub(crate) fn subscription_statuses(display: &Display, runtime: &TopicRuntime) -> Vec<Found> {
+pub(crate) fn subscription_statuses(display: &Display, runtime: &TopicStatus) -> Vec<Found> {
     let name = |s: &SubscriptionStatus| s.definition.name.as_str().to_owned();
     let mut all: Vec<&SubscriptionStatus> = runtime.subscriptions.iter().collect();
     all.retain(|s| display.name.matches(s.definition.name.as_str()));
@@ -175,7 +137,7 @@ pub(crate) fn topic_status(
     display: &Display,
     view: TopicView,
     queue_manager: &QueueManager,
-    runtime: &TopicRuntime,
+    runtime: &TopicStatus,
 ) -> Vec<Found> {
     let (Pattern::Exact(pattern) | Pattern::Prefix(pattern)) = &display.name;
     let named = |topic: &str| vec![("TOPICSTR", AttributeValue::text(topic))];

@@ -1,10 +1,12 @@
 //! Checks of addresses, CipherSpecs and distinguished names. The queue manager makes them before it proposes a definition, and so do dry runs.
 
 use ferrymq_authority::{PeerPattern, check_rule_change, check_rule_texts};
-use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage, QueueManager};
+use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, QueueManager};
 use ferrymq_types::{CipherSpec, CipherSpecError, mqrccf};
 
-use crate::{Answer, Statement, SyntaxError};
+use crate::error::SyntaxError;
+use crate::report::Answer;
+use crate::statement::Statement;
 
 impl Statement {
     /// Checks the values that the definitions store as plain text.
@@ -29,11 +31,8 @@ impl Statement {
             && let Some(AttributeValue::Text(pattern)) = attributes.get("SSLPEER")
             && let Err(error) = PeerPattern::parse_attribute(pattern)
         {
-            let message = OperatorMessage {
-                id: "AMQ8692E",
-                text: format!("SSLPEER is not valid: {error}."),
-            };
-            return Err(Answer::message(&message, error.reason()).into());
+            let text = format!("SSLPEER is not valid: {error}.");
+            return Err(Answer::with_reason("AMQ8692E", text, error.reason()).into());
         }
         if let Self::Define { attributes, .. } | Self::Alter { attributes, .. } = self
             && let Some(AttributeValue::Text(name)) = attributes.get("SSLCIPH")
@@ -76,10 +75,7 @@ impl Answer {
     /// The refusal of an attribute's value.
     #[must_use]
     pub fn invalid_value(keyword: &str, why: &str) -> Self {
-        let message = OperatorMessage {
-            id: "AMQ8405E",
-            text: format!("Attribute {keyword} does not take this value: {why}."),
-        };
-        Self::message(&message, mqrccf::ATTR_VALUE_ERROR)
+        let text = format!("Attribute {keyword} does not take this value: {why}.");
+        Self::with_reason("AMQ8405E", text, mqrccf::ATTR_VALUE_ERROR)
     }
 }

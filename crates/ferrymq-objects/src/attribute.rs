@@ -8,7 +8,7 @@ use ferrymq_types::{
     ATTRIBUTE_MAX, AttributeValue, ObjectName, ProcessName, QueueManagerName, QueueName,
 };
 
-use crate::ObjectKind;
+use crate::kind::ObjectKind;
 
 /// What values an attribute takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -324,26 +324,7 @@ impl AttributeForm {
             (Self::Selector, AttributeValue::Text(t)) => {
                 printable(t, SELECTOR_LENGTH_MAX) && (t.is_empty() || Selector::parse(t).is_ok())
             }
-            (
-                Self::Code(_)
-                | Self::Selector
-                | Self::Number { .. }
-                | Self::NumberOr { .. }
-                | Self::NumberOrWords { .. }
-                | Self::NamePart
-                | Self::Text { .. }
-                | Self::List { .. }
-                | Self::Words(_)
-                | Self::WordList(_)
-                | Self::Secret
-                | Self::Flag
-                | Self::QueueName
-                | Self::QueueManagerName
-                | Self::ProcessName
-                | Self::ObjectName
-                | Self::ConnectionName,
-                _,
-            ) => false,
+            _ => false,
         };
         if good {
             Ok(())
@@ -485,6 +466,16 @@ pub struct AttributeError {
 }
 
 impl AttributeError {
+    /// The refusal of a value. `allowed` follows "expected".
+    pub(crate) fn value(
+        keyword: &str,
+        given: impl Into<String>,
+        allowed: impl Into<String>,
+    ) -> Self {
+        let (given, allowed) = (given.into(), allowed.into());
+        Self::new(keyword, AttributeProblem::Value { given, allowed })
+    }
+
     pub(crate) fn new(keyword: &str, problem: AttributeProblem) -> Self {
         Self {
             keyword: shorten(keyword),
@@ -506,9 +497,32 @@ pub struct AttributeSpec {
     pub kinds: &'static [ObjectKind],
     /// Whether commands may set it.
     pub settable: bool,
+    /// Its name for `Inquire` and `Set`, and the numbers that stand for its words there.
+    pub inquiry: Option<(&'static str, WordNumbers)>,
+    /// The section and the label of its field in the console, unless the console has its own.
+    pub label: Option<(&'static str, &'static str)>,
 }
 
+/// The words of an attribute, each with the number by which programs know it.
+pub type WordNumbers = &'static [(&'static str, i64)];
+
 impl AttributeSpec {
+    pub(crate) const fn new(
+        keyword: &'static str,
+        form: AttributeForm,
+        kinds: &'static [ObjectKind],
+    ) -> Self {
+        Self {
+            keyword,
+            synonyms: &[],
+            form,
+            kinds,
+            settable: true,
+            inquiry: None,
+            label: None,
+        }
+    }
+
     /// Whether `word`, in upper case, is the keyword or a synonym.
     #[must_use]
     pub fn is(&self, word: &str) -> bool {
@@ -550,8 +564,14 @@ impl Attributes {
         self.0.get(keyword)
     }
 
+    /// The text or the word of `keyword`.
+    #[must_use]
+    pub fn text(&self, keyword: &str) -> Option<&str> {
+        self.get(keyword)?.as_str()
+    }
+
     /// Sets the value of `keyword`, or takes it out.
-    pub(crate) fn put(&mut self, keyword: &str, value: Option<AttributeValue>) {
+    pub fn put(&mut self, keyword: &str, value: Option<AttributeValue>) {
         match value {
             Some(value) => self.0.insert(keyword.to_owned(), value),
             None => self.0.remove(keyword),
@@ -559,7 +579,7 @@ impl Attributes {
     }
 
     /// Leaves out what `keeps` does not want.
-    pub(crate) fn retain(&mut self, keeps: impl Fn(&str, &AttributeValue) -> bool) {
+    pub fn retain(&mut self, keeps: impl Fn(&str, &AttributeValue) -> bool) {
         self.0.retain(|keyword, value| keeps(keyword, value));
     }
 

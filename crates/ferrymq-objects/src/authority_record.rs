@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_types::{AttributeValue, Glob, QueueName};
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
+use crate::kind::ObjectClass;
 use crate::table::{Words, stored, words};
-use crate::{CommandError, ObjectClass};
 
 /// Whether authority records decide what users may do. `AUTHREC` of the queue manager, our own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -131,22 +131,6 @@ words!(Authority in "AUTHADD": "ALTUSR" = AlternateUser, "BROWSE" = Browse, "CHG
 const COLLECTIONS: [&str; 4] = ["ALL", "ALLADM", "ALLMQI", "NONE"];
 
 impl AuthorityObject {
-    /// Every kind.
-    pub const ALL: [Self; 12] = [
-        Self::AuthenticationInformation,
-        Self::Channel,
-        Self::ClientConnection,
-        Self::CommunicationInformation,
-        Self::Listener,
-        Self::NameList,
-        Self::Process,
-        Self::QueueManager,
-        Self::Queue,
-        Self::RemoteQueueManager,
-        Self::Service,
-        Self::Topic,
-    ];
-
     /// The kind whose records go with an object of `class`.
     #[must_use]
     pub fn of_class(class: ObjectClass) -> Option<Self> {
@@ -155,7 +139,7 @@ impl AuthorityObject {
             ObjectClass::Channel => Some(Self::Channel),
             ObjectClass::Process => Some(Self::Process),
             ObjectClass::Redelivery | ObjectClass::DeadLetterRule => None,
-            ObjectClass::Kept(kind) => Self::from_type_word(kind.noun()),
+            ObjectClass::Kept(kind) => Self::from_type_word(kind.word()),
         }
     }
 
@@ -370,37 +354,6 @@ pub enum AuthorityChange {
     Delete,
 }
 
-/// Changes the records of a profile.
-pub(crate) fn change_authorities(
-    records: &mut AuthorityRecords,
-    profile: &AuthorityProfile,
-    entities: &[Entity],
-    change: &AuthorityChange,
-) -> Result<(), CommandError> {
-    let refused = |problem| CommandError::Authority {
-        profile: profile.as_str().to_owned(),
-        problem,
-    };
-    for entity in entities {
-        match change {
-            AuthorityChange::Set { add, remove } => {
-                let record = records.entry(entity.clone()).or_default();
-                record.retain(|a| !remove.contains(a));
-                record.extend(add);
-            }
-            AuthorityChange::Delete => {
-                if records.remove(entity).is_none() {
-                    return Err(refused(AuthorityProblem::NotFound));
-                }
-            }
-        }
-    }
-    if records.len() > ENTITIES_OF_PROFILE_MAX {
-        return Err(refused(AuthorityProblem::TooMany));
-    }
-    Ok(())
-}
-
 /// Why an authority record cannot be set or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AuthorityProblem {
@@ -436,12 +389,11 @@ pub fn authority_from_attributes(
     let entity = stored::required(attributes, stored::NAME, |v| {
         Entity::new(type_word, v.as_str()?)
     })?;
-    let record = stored::required(attributes, AUTHORITIES, |v| match v {
-        AttributeValue::List(words) => words.iter().map(|w| Authority::from_word(w)).collect(),
-        AttributeValue::Number(_)
-        | AttributeValue::Text(_)
-        | AttributeValue::Word(_)
-        | AttributeValue::Flag(_) => None,
+    let record = stored::required(attributes, AUTHORITIES, |v| {
+        v.as_list()?
+            .iter()
+            .map(|w| Authority::from_word(w))
+            .collect()
     })?;
     let known = [stored::TYPE, stored::NAME, AUTHORITIES];
     match attributes.iter().find(|(k, _)| !known.contains(k)) {

@@ -2,12 +2,15 @@
 //!
 //! Source: IBM MQ, "SET CHLAUTH", "Channel authentication records".
 
-use ferrymq_types::{AttributeValue, ChannelName, DESCRIPTION_LENGTH_MAX, Timestamp};
+use ferrymq_types::{AttributeValue, ChannelName, Timestamp};
 
 use crate::attribute::{
     AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
 };
-use crate::table::{NoEffect, Words, mqsc_date, mqsc_time, reasons, stored, words};
+use crate::kind::ObjectKind;
+use crate::table::codec::{YesNo, date, time};
+use crate::table::forms::{DESCRIPTION, YES_NO, one_of, text};
+use crate::table::{Declaration, NoEffect, Row, Tabled, attributes, find, reasons, stored, words};
 
 /// Users of one `BLOCKUSER` record, addresses of one `BLOCKADDR` record. Source: IBM MQ allows 100 users.
 pub const RULE_LIST_MAX: usize = 256;
@@ -58,25 +61,12 @@ pub enum CheckClient {
     Required,
 }
 
-/// The keyword of [`CheckClient`].
-pub(crate) const CHECK_CLIENT: &str = "CHCKCLNT";
-
 words!(CheckClient: "ASQMGR" = AsQueueManager, "REQDADM" = Administrators, "REQUIRED" = Required);
 words!(ChannelRuleType in "TYPE": "BLOCKADDR" = BlockAddress, "BLOCKUSER" = BlockUser, "SSLPEERMAP" = PeerName,
     "ADDRESSMAP" = Address, "USERMAP" = ClientUser, "QMGRMAP" = QueueManager);
 words!(UserSource in "USERSRC": "MAP" = Map, "CHANNEL" = Channel, "NOACCESS" = NoAccess);
 
 impl ChannelRuleType {
-    /// Every type.
-    pub const ALL: [Self; 6] = [
-        Self::BlockAddress,
-        Self::BlockUser,
-        Self::PeerName,
-        Self::Address,
-        Self::ClientUser,
-        Self::QueueManager,
-    ];
-
     /// Whether it maps partners to users; the others block.
     #[must_use]
     pub const fn is_map(self) -> bool {
@@ -155,11 +145,6 @@ pub enum RuleChange {
 
 words!(RuleChange in "ACTION": "ADD" = Add, "REPLACE" = Replace, "REMOVE" = Remove, "REMOVEALL" = RemoveAll);
 
-impl RuleChange {
-    /// Every action.
-    pub const ALL: [Self; 4] = [Self::Add, Self::Replace, Self::Remove, Self::RemoveAll];
-}
-
 /// Why a record cannot be set or removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ChannelRuleProblem {
@@ -171,73 +156,50 @@ pub enum ChannelRuleProblem {
     TooMany,
 }
 
-const fn spec(keyword: &'static str, form: AttributeForm) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form,
-        kinds: &[],
-        settable: true,
-    }
-}
-
 const LIST: AttributeForm = AttributeForm::List {
     items: RULE_LIST_MAX,
     item: 264,
 };
-const MAPS: &[ChannelRuleType] = &[
-    ChannelRuleType::PeerName,
-    ChannelRuleType::Address,
-    ChannelRuleType::ClientUser,
-    ChannelRuleType::QueueManager,
-];
-const ALL: &[ChannelRuleType] = &ChannelRuleType::ALL;
+const MAPS: &[&str] = &["SSLPEERMAP", "ADDRESSMAP", "USERMAP", "QMGRMAP"];
 
-/// The attributes, in the order of display, and the types that have them.
-static SPECS: &[(AttributeSpec, &[ChannelRuleType])] = &[
-    (
-        spec(
-            "DESCR",
-            AttributeForm::Text {
-                max: DESCRIPTION_LENGTH_MAX,
-            },
-        ),
-        ALL,
-    ),
-    (spec("CUSTOM", AttributeForm::Text { max: 128 }), ALL),
-    (spec("ADDRLIST", LIST), &[ChannelRuleType::BlockAddress]),
-    (spec("USERLIST", LIST), &[ChannelRuleType::BlockUser]),
-    (
-        spec("CLNTUSER", AttributeForm::Text { max: 64 }),
-        &[ChannelRuleType::ClientUser],
-    ),
-    (
-        spec("QMNAME", AttributeForm::Text { max: 48 }),
-        &[ChannelRuleType::QueueManager],
-    ),
-    (
-        spec("SSLPEER", AttributeForm::Text { max: 1024 }),
-        &[ChannelRuleType::PeerName],
-    ),
-    (
-        spec("SSLCERTI", AttributeForm::Text { max: 1024 }),
-        &[ChannelRuleType::PeerName],
-    ),
-    (spec("ADDRESS", AttributeForm::Text { max: 264 }), MAPS),
-    (
-        spec("USERSRC", AttributeForm::Words(UserSource::WORDS)),
-        MAPS,
-    ),
-    (spec("MCAUSER", AttributeForm::Text { max: 64 }), MAPS),
-    (
-        spec(CHECK_CLIENT, AttributeForm::Words(CheckClient::WORDS)),
-        MAPS,
-    ),
-    (spec("WARN", AttributeForm::Words(&["NO", "YES"])), ALL),
-];
+// In the order of display.
+attributes! {
+    ChannelRule, &[];
+    DESCR: DESCRIPTION => field(description);
+    CUSTOM: text(128) => field(custom);
+    ADDRLIST: LIST => field(addresses).only_for(&["BLOCKADDR"]);
+    USERLIST: LIST => field(users).only_for(&["BLOCKUSER"]);
+    CLNTUSER: text(64) => field(client_user).only_for(&["USERMAP"]);
+    QMNAME: text(48) => field(queue_manager).only_for(&["QMGRMAP"]);
+    SSLPEER: text(1024) => field(peer_name).only_for(&["SSLPEERMAP"]);
+    SSLCERTI: text(1024) => field(issuer_name).only_for(&["SSLPEERMAP"]);
+    ADDRESS: text(264) => field(address).only_for(MAPS);
+    USERSRC: one_of::<UserSource>() => field(user_source).only_for(MAPS);
+    MCAUSER: text(64) => field(mca_user).only_for(MAPS);
+    CHCKCLNT: one_of::<CheckClient>() => field(check_client).only_for(MAPS);
+    WARN: YES_NO => field(warn as YesNo);
+}
 
-/// Source: IBM MQ, "SET CHLAUTH".
-const NOT_SUPPORTED: &[&str] = &["CMDSCOPE"];
+impl Tabled for ChannelRule {
+    const NOT_SUPPORTED: &'static [&'static str] = &["CMDSCOPE"];
+
+    fn rows(_: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
+        ROWS.iter()
+    }
+
+    fn object_kind(&self) -> Option<ObjectKind> {
+        None
+    }
+
+    fn has(&self, attribute: &Declaration) -> bool {
+        is_of_type(attribute, Some(self.rule_type))
+    }
+}
+
+fn is_of_type(attribute: &Declaration, rule_type: Option<ChannelRuleType>) -> bool {
+    attribute.types.is_empty()
+        || rule_type.is_none_or(|it| attribute.types.contains(&it.type_word()))
+}
 
 /// Why the attribute `keyword` of a record has no effect with this value; `None` if it has one, or if the value asks for nothing.
 #[must_use]
@@ -254,22 +216,19 @@ pub fn channel_rule_attribute(
     rule_type: Option<ChannelRuleType>,
     word: &str,
 ) -> Result<&'static AttributeSpec, AttributeProblem> {
-    match SPECS.iter().find(|(spec, _)| spec.is(word)) {
-        Some((spec, types)) if rule_type.is_none_or(|t| types.contains(&t)) => Ok(spec),
-        Some(_) => Err(AttributeProblem::NotApplicable),
-        None if NOT_SUPPORTED.contains(&word) => Err(AttributeProblem::NotSupported),
-        None => Err(AttributeProblem::Unknown),
-    }
+    let found = find::<ChannelRule>(None, word)?;
+    is_of_type(found, rule_type)
+        .then_some(&found.spec)
+        .ok_or(AttributeProblem::NotApplicable)
 }
 
 /// The attributes of records of a type, or of any, in the order of display.
 pub fn channel_rule_attributes(
     rule_type: Option<ChannelRuleType>,
 ) -> impl Iterator<Item = &'static AttributeSpec> {
-    SPECS
-        .iter()
-        .filter(move |(_, types)| rule_type.is_none_or(|t| types.contains(&t)))
-        .map(|(spec, _)| spec)
+    let all = ROWS.iter().map(|row| &row.declaration);
+    all.filter(move |it| is_of_type(it, rule_type))
+        .map(|it| &it.spec)
 }
 
 /// Whether `text` may be a profile: at most 20 characters of a channel name and `*`.
@@ -301,56 +260,6 @@ impl ChannelRule {
         }
     }
 
-    fn set(&mut self, keyword: &str, value: &AttributeValue) -> Result<(), AttributeError> {
-        let problem = |p| AttributeError::new(keyword, p);
-        let spec = channel_rule_attribute(Some(self.rule_type), keyword).map_err(problem)?;
-        spec.form.check(value).map_err(problem)?;
-        let text = value.as_str().unwrap_or_default().to_owned();
-        let list = match value {
-            AttributeValue::List(items) => items.clone(),
-            AttributeValue::Number(_)
-            | AttributeValue::Text(_)
-            | AttributeValue::Word(_)
-            | AttributeValue::Flag(_) => Vec::new(),
-        };
-        match spec.keyword {
-            "DESCR" => self.description = text,
-            "CUSTOM" => self.custom = text,
-            "ADDRLIST" => self.addresses = list,
-            "USERLIST" => self.users = list,
-            "CLNTUSER" => self.client_user = text,
-            "QMNAME" => self.queue_manager = text,
-            "SSLPEER" => self.peer_name = text,
-            "SSLCERTI" => self.issuer_name = text,
-            "ADDRESS" => self.address = text,
-            "USERSRC" => self.user_source = UserSource::from_word(&text).unwrap_or_default(),
-            "MCAUSER" => self.mca_user = text,
-            CHECK_CLIENT => self.check_client = CheckClient::from_word(&text).unwrap_or_default(),
-            "WARN" => self.warn = text == "YES",
-            _ => return Err(problem(AttributeProblem::Unknown)),
-        }
-        Ok(())
-    }
-
-    fn get(&self, keyword: &str) -> AttributeValue {
-        let word = |w: &str| AttributeValue::Word(w.to_owned());
-        match keyword {
-            "DESCR" => AttributeValue::text(&self.description),
-            "CUSTOM" => AttributeValue::text(&self.custom),
-            "ADDRLIST" => AttributeValue::List(self.addresses.clone()),
-            "USERLIST" => AttributeValue::List(self.users.clone()),
-            "CLNTUSER" => AttributeValue::text(&self.client_user),
-            "QMNAME" => AttributeValue::text(&self.queue_manager),
-            "SSLPEER" => AttributeValue::text(&self.peer_name),
-            "SSLCERTI" => AttributeValue::text(&self.issuer_name),
-            "ADDRESS" => AttributeValue::text(&self.address),
-            "USERSRC" => self.user_source.value(),
-            "MCAUSER" => AttributeValue::text(&self.mca_user),
-            CHECK_CLIENT => self.check_client.value(),
-            _ => word(if self.warn { "YES" } else { "NO" }),
-        }
-    }
-
     /// A record of these attributes.
     ///
     /// # Errors
@@ -361,34 +270,22 @@ impl ChannelRule {
         attributes: &Attributes,
     ) -> Result<Self, AttributeError> {
         let mut rule = Self::new(profile, rule_type);
-        attributes
-            .iter()
-            .try_for_each(|(keyword, value)| rule.set(keyword, value))?;
+        rule.set_all(attributes)?;
         Ok(rule)
     }
 
     /// Whether everything is there that a record needs to be kept.
-    fn check(&self) -> Result<(), AttributeError> {
+    pub(crate) fn check(&self) -> Result<(), AttributeError> {
         let required = |keyword| Err(AttributeError::new(keyword, AttributeProblem::Required));
         let identity = self.rule_type.required();
-        let missing = match self.get(identity) {
-            AttributeValue::List(items) => items.is_empty(),
-            AttributeValue::Text(text) | AttributeValue::Word(text) => text.is_empty(),
-            AttributeValue::Number(_) | AttributeValue::Flag(_) => false,
-        };
-        if missing {
+        if self.to_command().get(identity).is_none() {
             return required(identity);
         }
         match (self.rule_type.is_map(), self.user_source) {
             (true, UserSource::Map) if self.mca_user.is_empty() => required("MCAUSER"),
             (true, UserSource::Channel | UserSource::NoAccess) if !self.mca_user.is_empty() => {
-                Err(AttributeError::new(
-                    "MCAUSER",
-                    AttributeProblem::Value {
-                        given: self.mca_user.clone(),
-                        allowed: "a blank value unless USERSRC is MAP".to_owned(),
-                    },
-                ))
+                let allowed = "a blank value unless USERSRC is MAP";
+                Err(AttributeError::value("MCAUSER", &self.mca_user, allowed))
             }
             (true, _) | (false, _) => Ok(()),
         }
@@ -408,46 +305,40 @@ impl ChannelRule {
     /// What `DISPLAY CHLAUTH` shows besides the profile and the type.
     #[must_use]
     pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        let mut all: Vec<_> = channel_rule_attributes(Some(self.rule_type))
-            .filter(|s| s.keyword != "MCAUSER" || self.user_source == UserSource::Map)
-            .filter(|s| s.keyword != CHECK_CLIENT || self.user_source != UserSource::NoAccess)
-            .map(|s| (s.keyword, self.get(s.keyword)))
-            .collect();
-        all.push(("ALTDATE", AttributeValue::Text(mqsc_date(self.altered))));
-        all.push(("ALTTIME", AttributeValue::Text(mqsc_time(self.altered))));
+        let mut all = self.all();
+        all.retain(|(keyword, _)| match *keyword {
+            "MCAUSER" => self.user_source == UserSource::Map,
+            "CHCKCLNT" => self.user_source != UserSource::NoAccess,
+            _ => true,
+        });
+        all.extend([
+            ("ALTDATE", date(self.altered)),
+            ("ALTTIME", time(self.altered)),
+        ]);
         all
     }
 
     /// What a command has to say to make it.
     #[must_use]
     pub fn to_command(&self) -> Attributes {
-        let says_nothing = self.check_client == CheckClient::AsQueueManager;
-        channel_rule_attributes(Some(self.rule_type))
-            .filter(|s| s.keyword != CHECK_CLIENT || !says_nothing)
-            .map(|s| (s.keyword, self.get(s.keyword)))
-            .filter(|(_, value)| match value {
-                AttributeValue::List(items) => !items.is_empty(),
-                AttributeValue::Text(text) => !text.is_empty(),
-                AttributeValue::Number(_) | AttributeValue::Word(_) | AttributeValue::Flag(_) => {
-                    true
-                }
-            })
-            .collect()
+        let says_nothing = |(keyword, value): &(&str, AttributeValue)| {
+            value.as_str() == Some("")
+                || value.as_list().is_some_and(<[_]>::is_empty)
+                || (*keyword == "CHCKCLNT" && self.check_client == CheckClient::AsQueueManager)
+        };
+        self.settable().filter(|it| !says_nothing(it)).collect()
     }
 
     /// Everything but the profile, for a snapshot: [`ChannelRule::from_attributes`] reads it back.
     #[must_use]
     pub fn to_attributes(&self) -> Attributes {
-        let own = [
-            (
-                stored::TYPE,
-                AttributeValue::text(self.rule_type.type_word()),
-            ),
-            (stored::ALTERED, stored::millis(self.altered)),
-        ];
-        let all = self.to_command();
-        let all = all.iter().map(|(k, v)| (k, v.clone()));
-        own.into_iter().chain(all).collect()
+        let mut all = self.to_command();
+        all.put(
+            stored::TYPE,
+            Some(AttributeValue::text(self.rule_type.type_word())),
+        );
+        all.put(stored::ALTERED, Some(stored::millis(self.altered)));
+        all
     }
 
     /// Reads what [`ChannelRule::to_attributes`] made.
@@ -458,10 +349,7 @@ impl ChannelRule {
         let rule_type = stored::parsed(attributes, stored::TYPE, ChannelRuleType::from_type_word)?;
         let mut rule = Self::new(profile, rule_type);
         rule.altered = stored::time(attributes, stored::ALTERED)?;
-        attributes
-            .iter()
-            .filter(|(k, _)| ![stored::TYPE, stored::ALTERED].contains(k))
-            .try_for_each(|(k, v)| rule.set(k, v))?;
+        rule.set_stored(attributes, &[stored::TYPE, stored::ALTERED])?;
         Ok(rule)
     }
 
@@ -481,85 +369,5 @@ impl ChannelRule {
             by_address("SYSTEM.*", UserSource::NoAccess),
             by_address("SYSTEM.ADMIN.SVRCONN", UserSource::Channel),
         ]
-    }
-}
-
-/// Changes the records of a profile as `SET CHLAUTH` asks.
-pub(crate) fn change_rules(
-    rules: &mut Vec<ChannelRule>,
-    given: ChannelRule,
-    change: RuleChange,
-    sets_description: bool,
-) -> Result<(), RuleError> {
-    let place = rules.iter().position(|r| r.is_same(&given));
-    match change {
-        RuleChange::Add | RuleChange::Replace => {
-            let rule = match (place.and_then(|at| rules.get(at)), change) {
-                (Some(old), RuleChange::Add) if !given.rule_type.is_map() => {
-                    let mut rule = old.clone();
-                    add_to(&mut rule.users, given.users);
-                    add_to(&mut rule.addresses, given.addresses);
-                    if sets_description {
-                        rule.description = given.description;
-                    }
-                    // New commands with another WARN are refused before they are proposed. Logged ones keep this effect.
-                    rule.warn |= given.warn;
-                    rule.altered = given.altered;
-                    rule
-                }
-                (Some(_), RuleChange::Add) => {
-                    return Err(RuleError::Problem(ChannelRuleProblem::Exists));
-                }
-                (Some(_) | None, _) => given,
-            };
-            rule.check().map_err(RuleError::Attribute)?;
-            if rule.users.len().max(rule.addresses.len()) > RULE_LIST_MAX
-                || (place.is_none() && rules.len() >= RULES_OF_PROFILE_MAX)
-            {
-                return Err(RuleError::Problem(ChannelRuleProblem::TooMany));
-            }
-            match place.and_then(|at| rules.get_mut(at)) {
-                Some(slot) => *slot = rule,
-                None => rules.push(rule),
-            }
-        }
-        RuleChange::Remove => {
-            let Some(old) = place.and_then(|at| rules.get_mut(at)) else {
-                return Err(RuleError::Problem(ChannelRuleProblem::NotFound));
-            };
-            let before = old.users.len().saturating_add(old.addresses.len());
-            old.users.retain(|u| !given.users.contains(u));
-            old.addresses.retain(|a| !given.addresses.contains(a));
-            let left = old.users.len().saturating_add(old.addresses.len());
-            old.altered = given.altered;
-            if !given.rule_type.is_map() && left == before {
-                return Err(RuleError::Problem(ChannelRuleProblem::NotFound));
-            }
-            if left == 0 {
-                rules.retain(|r| !r.is_same(&given));
-            }
-        }
-        RuleChange::RemoveAll => {
-            let before = rules.len();
-            rules.retain(|r| r.rule_type != given.rule_type);
-            if rules.len() == before {
-                return Err(RuleError::Problem(ChannelRuleProblem::NotFound));
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Why a change of the records was refused.
-pub(crate) enum RuleError {
-    Problem(ChannelRuleProblem),
-    Attribute(AttributeError),
-}
-
-fn add_to(list: &mut Vec<String>, more: Vec<String>) {
-    for item in more {
-        if !list.contains(&item) {
-            list.push(item);
-        }
     }
 }

@@ -1,19 +1,17 @@
 //! What can be asked of the definitions, and what became of it.
 
 use ferrymq_types::{
-    AttributeValue, ObjectId, QueueManagerId, QueueManagerName, ReasonCode, Timestamp, mqrccf,
+    AttributeValue, ObjectId, QueueManagerId, QueueManagerName, QueueName, Timestamp,
 };
 
-use crate::attribute::{AttributeError, AttributeProblem, Attributes};
-use crate::channel::attributes::RECEIVER;
-use crate::channel_rule::{CHECK_CLIENT, RULE_LIST_MAX, RULES_OF_PROFILE_MAX};
-use crate::kind::declaration;
-use crate::table::Declaration;
-use crate::{
-    AuthorityChange, AuthorityProblem, AuthorityProfile, ChannelRuleProblem, ChannelRuleType,
-    ENTITIES_OF_PROFILE_MAX, Entity, LastChange, ObjectClass, ObjectKind, RuleChange, mqsc_date,
-    mqsc_time,
-};
+use crate::attribute::Attributes;
+use crate::authority_record::{AuthorityChange, AuthorityObject, AuthorityProfile, Entity};
+use crate::channel_rule::{ChannelRuleType, RuleChange};
+use crate::kind::{KeptKind, ObjectClass, ObjectKind};
+use crate::last_change::DefinitionKey;
+use crate::queue_manager::UNICLUS;
+use crate::queue_manager::replicas::REPLICAS;
+use crate::table::uniform::has_mark;
 
 /// Chosen at random by whoever proposes a command: a command that is proposed again, because its answer was lost, takes
 /// effect once and has the same answer.
@@ -22,7 +20,7 @@ pub type RequestId = [u8; 16];
 /// A replicated command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
-    /// What the command means: [`Command::VERSION`].
+    /// The command version that a cluster must have enabled for it.
     pub version: u32,
     /// The queue manager that it is about.
     pub queue_manager: QueueManagerName,
@@ -43,136 +41,6 @@ pub struct Author {
     pub name: String,
     /// The index of the log up to which they had seen the definitions: nothing is overwritten that changed after it.
     pub seen: u64,
-}
-
-impl Command {
-    /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 14;
-
-    /// The oldest version with which queue managers run. A cluster with older data enables it first.
-    pub const VERSION_MIN: u32 = 13;
-
-    /// The first version in which the default objects and the base topic of a new queue manager have `DEFPSIST(YES)`.
-    pub(crate) const VERSION_OF_PERSISTENT_DEFAULTS: u32 = 14;
-
-    /// The first version that writes revision 1 of a store: the undo state, refusal and transmission queue of a message, and shared
-    /// bodies among saved messages.
-    pub const VERSION_OF_STORE_REVISION_1: u32 = 13;
-
-    /// The first version in which names have a home in a uniform cluster.
-    pub const VERSION_OF_HOMES: u32 = 13;
-
-    /// The first version with plans: several commands in one entry of the log.
-    pub const VERSION_OF_PLANS: u32 = 13;
-
-    /// The first version with `SUBDLQ`.
-    pub(crate) const VERSION_OF_TOPIC_DEAD_LETTERS: u32 = 13;
-
-    /// The first version with `ORDERKEY` and `ORDERACT`.
-    pub const VERSION_OF_ORDER_KEYS: u32 = 13;
-
-    /// The first version in which the default objects of message channels have `BATCHWND(32)`.
-    pub(crate) const VERSION_OF_WIDE_WINDOWS: u32 = 13;
-
-    /// New queue managers have `MAXHANDS(4096)`.
-    pub(crate) const VERSION_OF_MANY_HANDLES: u32 = 13;
-
-    /// From this version on, the copies of a shared queue in a uniform cluster get its creation and alteration times, and an alias
-    /// or a remote queue keeps the time of its last redirection.
-    pub(crate) const VERSION_OF_SHARED_TIMES: u32 = 13;
-
-    /// The first version that stores queue names, patterns and selectors that IBM MQ would refuse.
-    pub const VERSION_OF_FULL_NAMES: u32 = 13;
-
-    /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
-    pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;
-
-    /// The version that added `BOEXEMPT` of a redelivery policy.
-    pub(crate) const VERSION_OF_EXEMPTIONS: u32 = 14;
-
-    /// The first version with AMQP channels.
-    pub const VERSION_OF_AMQP: u32 = 11;
-
-    /// The first version with replicated queue managers.
-    pub const VERSION_OF_REPLICAS: u32 = 10;
-
-    /// The first version in which `ALTER` creates the queue of retained publications if it does not exist yet.
-    pub const VERSION_OF_RETAINED_QUEUE: u32 = 10;
-
-    /// The first version with all default objects of IBM MQ, unlimited subscription queues, and cluster receivers without `CONNAME`.
-    pub const VERSION_OF_IBM_DEFAULTS: u32 = 9;
-
-    /// The first version with replicated users.
-    pub const VERSION_OF_USERS: u32 = 9;
-
-    /// The newest version that releases write which do not ask whether all nodes understand it. Until the log says otherwise, no newer one
-    /// is applied.
-    pub const VERSION_AT_FIRST: u32 = 6;
-
-    /// The version from which on commands say who wrote them, and definitions who changed them.
-    pub const VERSION_OF_AUTHORS: u32 = 7;
-
-    /// The version from which on a new queue is refused whose dead-letter or expiry queue another one has for itself, and a transmission
-    /// queue in a cluster.
-    pub const VERSION_OF_CHECKS: u32 = 8;
-
-    /// The version from which on commands know all of a dump of IBM MQ 9.4: client-connection channels, attributes about tracing, `CUSTOM` of
-    /// channel authentication records, and models of transmission queues.
-    pub const VERSION_OF_DUMPS: u32 = 8;
-
-    /// The version from which on queue managers have a queue for statistics.
-    pub const VERSION_OF_STATISTICS: u32 = 8;
-
-    /// The version from which on commands know objects and attributes that are kept, and authority records.
-    pub const VERSION_OF_KEPT: u32 = 2;
-
-    /// The version from which on commands know the dead-letter service.
-    pub const VERSION_OF_SERVICE: u32 = 3;
-
-    /// The version from which on commands know server and requester channels.
-    pub const VERSION_OF_SERVERS: u32 = 4;
-
-    /// The version from which on an alias can stand for a topic, and a new queue manager has a base topic.
-    pub const VERSION_OF_TOPICS: u32 = 5;
-
-    /// The version from which on the first authority record makes records decide.
-    pub const VERSION_OF_AUTHORITIES: u32 = 6;
-
-    /// The version from which on commands know `COMPMSG(ZSTD)`.
-    pub const VERSION_OF_ZSTD: u32 = 6;
-
-    /// The version from which on a queue manager can go to another node.
-    pub const VERSION_OF_HOSTS: u32 = 6;
-
-    /// The version from which on commands know clusters of queue managers.
-    pub const VERSION_OF_CLUSTERS: u32 = 6;
-
-    /// A command of the lowest version that has all of it.
-    #[must_use]
-    pub fn new(
-        queue_manager: QueueManagerName,
-        time: Timestamp,
-        request: RequestId,
-        author: Option<Author>,
-        action: Action,
-    ) -> Self {
-        let action = action.with_stored_names();
-        let of_author = author.as_ref().map_or(1, |_| Self::VERSION_OF_AUTHORS);
-        Self {
-            version: action.version().max(of_author),
-            queue_manager,
-            time,
-            request,
-            author,
-            action,
-        }
-    }
-
-    /// Whether this code understands commands of `version`.
-    #[must_use]
-    pub const fn understands(version: u32) -> bool {
-        1 <= version && version <= Self::VERSION
-    }
 }
 
 /// What a command does.
@@ -257,98 +125,129 @@ pub enum Action {
 }
 
 impl Action {
-    /// The lowest version of commands that has this action: a node that does not know it stops, and others go on.
+    /// What it changes. `None`: a queue manager as a whole.
     #[must_use]
-    pub fn version(&self) -> u32 {
-        let of_attributes = |kind, attributes: &Attributes| {
-            let versions = attributes.iter().map(|(k, value)| since(kind, k, value));
-            versions.max().unwrap_or(1)
-        };
-        let of_deleted = |kind: &DeleteKind| match kind {
-            DeleteKind::Kind(kind) => kind.since(),
-            DeleteKind::Channel => 1,
-        };
-        let version = match self {
-            // It says which system objects there are.
-            Self::CreateQueueManager { .. } => Command::VERSION_OF_CLUSTERS,
-            Self::ChangeAuthorities { .. } => Command::VERSION_OF_AUTHORITIES,
-            Self::HostQueueManager { .. } => Command::VERSION_OF_HOSTS,
-            Self::Define {
-                kind, attributes, ..
+    pub fn key(&self) -> Option<DefinitionKey> {
+        Some(match self {
+            Self::CreateQueueManager { .. } | Self::HostQueueManager { .. } => return None,
+            Self::Define { kind, name, .. } | Self::Alter { kind, name, .. } => {
+                DefinitionKey::object(kind.class(), name)
             }
-            | Self::Alter {
-                kind, attributes, ..
-            } => kind.since().max(of_attributes(Some(*kind), attributes)),
-            Self::AlterQueueManager { attributes } => of_attributes(None, attributes),
-            Self::SetChannelRule { attributes, .. } => {
-                if attributes.get("CUSTOM").is_some() {
-                    Command::VERSION_OF_DUMPS
-                } else if attributes.get(CHECK_CLIENT).is_some() {
-                    Command::VERSION_OF_KEPT
-                } else {
-                    1
-                }
+            Self::AlterQueueManager { .. } => DefinitionKey::QueueManager,
+            Self::SetChannelRule { profile, .. } => DefinitionKey::ChannelRules(profile.clone()),
+            Self::ChangeAuthorities { profile, .. } => DefinitionKey::Authorities(profile.clone()),
+            Self::Delete { kind, name } | Self::DeleteAlone { kind, name } => {
+                DefinitionKey::object(kind.class(), name)
             }
-            Self::Delete { kind, .. } => of_deleted(kind),
-            Self::DeleteAlone { kind, .. } => of_deleted(kind).max(Command::VERSION_OF_KEPT),
-        };
-        if self.exceeds_mq_limits() {
-            version.max(Command::VERSION_OF_FULL_NAMES)
-        } else {
-            version
+        })
+    }
+
+    /// Whether it can undo what somebody else did. What only adds cannot.
+    #[must_use]
+    pub fn overwrites(&self) -> bool {
+        match self {
+            Self::CreateQueueManager { .. } | Self::HostQueueManager { .. } => false,
+            Self::Define { replace, .. } => *replace,
+            Self::SetChannelRule { change, .. } => *change != RuleChange::Add,
+            Self::ChangeAuthorities { change, .. } => *change == AuthorityChange::Delete,
+            Self::Alter { .. }
+            | Self::AlterQueueManager { .. }
+            | Self::Delete { .. }
+            | Self::DeleteAlone { .. } => true,
         }
     }
 
-    /// As nodes take it that understand commands up to `version`: without attributes that came later, where they say the default. Nobody can
-    /// have given them another value yet, and what was exported names them all.
+    /// The node names, if this is an `ALTER QMGR` that gives `REPLICAS`.
     #[must_use]
-    pub fn suited_to(mut self, version: u32) -> Self {
-        let (kind, attributes) = match &mut self {
-            Self::Define {
-                kind, attributes, ..
-            }
-            | Self::Alter {
-                kind, attributes, ..
-            } => (Some(*kind), attributes),
-            Self::AlterQueueManager { attributes } => (None, attributes),
-            Self::SetChannelRule { attributes, .. } => {
-                let says_nothing = attributes.get("CUSTOM").and_then(|v| v.as_str()) == Some("");
-                if says_nothing && version < Command::VERSION_OF_DUMPS {
-                    attributes.put("CUSTOM", None);
-                }
-                return self;
-            }
-            Self::CreateQueueManager { .. }
-            | Self::HostQueueManager { .. }
-            | Self::ChangeAuthorities { .. }
-            | Self::Delete { .. }
-            | Self::DeleteAlone { .. } => return self,
+    pub fn replicas(&self) -> Option<&[String]> {
+        let Self::AlterQueueManager { attributes } = self else {
+            return None;
         };
-        attributes.retain(|keyword, value| {
-            since(kind, keyword, value) <= version
-                || declaration(kind, keyword)
-                    .and_then(Declaration::default_value)
-                    .as_ref()
-                    != Some(value)
-        });
-        self
+        attributes.get(REPLICAS)?.as_list()
+    }
+
+    /// Whether this is an `ALTER QMGR` that gives `UNICLUS`.
+    #[must_use]
+    pub fn sets_uniform_cluster(&self) -> bool {
+        matches!(self, Self::AlterQueueManager { attributes } if attributes.get(UNICLUS).is_some())
+    }
+
+    /// Whether this is a `DEFINE` that by its own words is for one member only.
+    #[must_use]
+    pub fn defines_own_object(&self) -> bool {
+        matches!(self, Self::Define { kind, attributes, .. } if is_own(*kind, attributes))
+    }
+
+    /// The kind, the name and the given attributes of a `DEFINE` or an `ALTER` of an object.
+    #[must_use]
+    pub fn object(&self) -> Option<(ObjectKind, &str, &Attributes)> {
+        if let Self::Define {
+            kind,
+            name,
+            attributes,
+            ..
+        }
+        | Self::Alter {
+            kind,
+            name,
+            attributes,
+        } = self
+        {
+            return Some((*kind, name, attributes));
+        }
+        None
+    }
+
+    /// The attributes of a `DEFINE` or an `ALTER`, with the kind of their object; `None` is the queue manager.
+    #[must_use]
+    pub fn attributes(&self) -> Option<(Option<ObjectKind>, &Attributes)> {
+        if let Self::AlterQueueManager { attributes } = self {
+            return Some((None, attributes));
+        }
+        self.object()
+            .map(|(kind, _, attributes)| (Some(kind), attributes))
+    }
+
+    pub(crate) fn attributes_mut(&mut self) -> Option<(Option<ObjectKind>, &mut Attributes)> {
+        if let Self::Define {
+            kind, attributes, ..
+        }
+        | Self::Alter {
+            kind, attributes, ..
+        } = self
+        {
+            Some((Some(*kind), attributes))
+        } else if let Self::AlterQueueManager { attributes } = self {
+            Some((None, attributes))
+        } else {
+            None
+        }
+    }
+
+    /// What a `DELETE` of an object names.
+    #[must_use]
+    pub fn deleted(&self) -> Option<(DeleteKind, &str)> {
+        if let Self::Delete { kind, name } | Self::DeleteAlone { kind, name } = self {
+            return Some((*kind, name));
+        }
+        None
     }
 }
 
-/// The lowest version of commands that knows an attribute with this value; without a kind, of the queue manager.
-fn since(kind: Option<ObjectKind>, keyword: &str, value: &AttributeValue) -> u32 {
-    let receives = kind.is_some_and(|kind| RECEIVER.contains(&kind));
-    let says = |word| value.as_str() == Some(word);
-    // Some values and uses are newer than their attribute.
-    match keyword {
-        "USAGE" if kind == Some(ObjectKind::ModelQueue) && says("XMITQ") => {
-            Command::VERSION_OF_DUMPS
-        }
-        "TARGTYPE" if says("TOPIC") => Command::VERSION_OF_TOPICS,
-        "COMPMSG" if value.as_str().is_some_and(|v| v.contains("ZSTD")) => Command::VERSION_OF_ZSTD,
-        "MCAUSER" if receives => Command::VERSION_OF_KEPT,
-        _ => declaration(kind, keyword).map_or(1, |attribute| attribute.since),
-    }
+/// Whether an object with these attributes stays on the member that defines it.
+pub(crate) fn is_own(kind: ObjectKind, attributes: &Attributes) -> bool {
+    // A subscription on every member would deliver a cluster's publication once for each.
+    let own_kinds = [
+        ObjectKind::ClusterReceiverChannel,
+        ObjectKind::ClusterSenderChannel,
+        ObjectKind::Kept(KeptKind::Subscription),
+        ObjectKind::Kept(KeptKind::Listener),
+    ];
+    let address = attributes.get("CONNAME").and_then(AttributeValue::as_str);
+    own_kinds.contains(&kind)
+        || has_mark(attributes, "NO")
+        || (kind == ObjectKind::Kept(KeptKind::ClientConnection)
+            && address.is_some_and(|address| !address.trim().is_empty()))
 }
 
 /// What a `DELETE` is about.
@@ -440,299 +339,19 @@ pub enum Applied {
     },
 }
 
-/// Why a command was refused. A refused command changed nothing.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CommandError {
-    /// The command was written by a newer version. A state machine that sees it must stop: skipping it would make nodes differ.
-    #[error("command version {version} is not understood by this version of FerryMQ")]
-    Version {
-        /// Its version.
-        version: u32,
-    },
-    /// Some node of the cluster may not understand the command yet.
-    #[error("not every node of the cluster understands command version {version} yet")]
-    NotYet {
-        /// Its version.
-        version: u32,
-    },
-    /// What it overwrites has changed since its author looked at it.
-    #[error("{what} was changed by {} meanwhile", last.author)]
-    Changed {
-        /// The definition.
-        what: String,
-        /// Who changed it, and when.
-        last: LastChange,
-    },
-    /// The queue manager exists.
-    #[error("queue manager {name} already exists")]
-    QueueManagerExists {
-        /// Its name.
-        name: String,
-    },
-    /// The queue manager does not exist.
-    #[error("queue manager {name} does not exist")]
-    QueueManagerNotFound {
-        /// Its name.
-        name: String,
-    },
-    /// An object of that name exists.
-    #[error("object {name} already exists")]
-    Exists {
-        /// The kind asked for.
-        kind: ObjectKind,
-        /// The name.
-        name: String,
-    },
-    /// No object of that name exists.
-    #[error("object {name} not found")]
-    NotFound {
-        /// What was looked for.
-        class: ObjectClass,
-        /// The name.
-        name: String,
-    },
-    /// The object is of another kind.
-    #[error("object {name} is of type {found}")]
-    WrongType {
-        /// The name.
-        name: String,
-        /// The kind that it is of.
-        found: ObjectKind,
-    },
-    /// The object named by `LIKE` is of another kind.
-    #[error("source object {name} is of type {found}")]
-    LikeWrongType {
-        /// The name.
-        name: String,
-        /// The kind that it is of.
-        found: ObjectKind,
-    },
-    /// The name is not one.
-    #[error("'{name}' is not a valid name: {why}")]
-    Name {
-        /// What was given, shortened.
-        name: String,
-        /// What is wrong with it.
-        why: String,
-    },
-    /// A channel authentication record is there, or is not.
-    #[error("channel authentication record of {profile}: {problem:?}")]
-    ChannelRule {
-        /// The profile.
-        profile: String,
-        /// What is wrong.
-        problem: ChannelRuleProblem,
-    },
-    /// An authority record is not there, or there are too many.
-    #[error("authority record of {profile}: {problem:?}")]
-    Authority {
-        /// The profile.
-        profile: String,
-        /// What is wrong.
-        problem: AuthorityProblem,
-    },
-    /// A redelivery policy that cannot be meant.
-    #[error("redelivery policy {pattern}: {why}")]
-    Redelivery {
-        /// Its pattern.
-        pattern: String,
-        /// What is wrong, and what to do.
-        why: String,
-    },
-    /// An attribute is not known, not allowed, or missing.
-    #[error(transparent)]
-    Attribute(#[from] AttributeError),
-}
-
-/// A message line for an operator.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OperatorMessage {
-    /// Such as `AMQ8147E`.
-    pub id: &'static str,
-    /// The text, with a full stop.
-    pub text: String,
-}
-
-impl core::fmt::Display for OperatorMessage {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        write!(f, "{}: {}", self.id, self.text)
-    }
-}
-
-impl CommandError {
-    /// The `MQRCCF` or `MQRC` number.
+impl Applied {
+    /// The authority profiles that name only the object that was deleted.
     #[must_use]
-    pub const fn reason(&self) -> ReasonCode {
-        match self {
-            Self::Version { .. } => ReasonCode::UNEXPECTED_ERROR,
-            Self::NotYet { .. } => ReasonCode::NODES_TOO_OLD,
-            Self::Changed { .. } => ReasonCode::CHANGED_MEANWHILE,
-            Self::QueueManagerExists { .. } => mqrccf::OBJECT_ALREADY_EXISTS,
-            Self::QueueManagerNotFound { .. } => mqrccf::UNKNOWN_Q_MGR,
-            Self::Exists { kind, .. } => match kind.class() {
-                ObjectClass::Queue
-                | ObjectClass::Process
-                | ObjectClass::Redelivery
-                | ObjectClass::DeadLetterRule
-                | ObjectClass::Kept(_) => mqrccf::OBJECT_ALREADY_EXISTS,
-                ObjectClass::Channel => mqrccf::CHANNEL_ALREADY_EXISTS,
-            },
-            Self::NotFound { class, .. } => match class {
-                ObjectClass::Queue
-                | ObjectClass::Process
-                | ObjectClass::Redelivery
-                | ObjectClass::DeadLetterRule
-                | ObjectClass::Kept(_) => ReasonCode::UNKNOWN_OBJECT_NAME,
-                ObjectClass::Channel => mqrccf::CHANNEL_NOT_FOUND,
-            },
-            Self::WrongType { found, .. } | Self::LikeWrongType { found, .. } => {
-                match found.class() {
-                    ObjectClass::Queue
-                    | ObjectClass::Process
-                    | ObjectClass::Redelivery
-                    | ObjectClass::DeadLetterRule
-                    | ObjectClass::Kept(_) => mqrccf::OBJECT_WRONG_TYPE,
-                    ObjectClass::Channel => mqrccf::WRONG_CHANNEL_TYPE,
-                }
-            }
-            Self::Name { .. } => ReasonCode::new(2152),
-            Self::ChannelRule { problem, .. } => match problem {
-                ChannelRuleProblem::Exists => mqrccf::CHLAUTH_ALREADY_EXISTS,
-                ChannelRuleProblem::NotFound => mqrccf::CHLAUTH_NOT_FOUND,
-                ChannelRuleProblem::TooMany => mqrccf::CHLAUTH_MAX_EXCEEDED,
-            },
-            Self::Authority { problem, .. } => match problem {
-                AuthorityProblem::NotFound => ReasonCode::UNKNOWN_OBJECT_NAME,
-                AuthorityProblem::TooMany => mqrccf::ATTR_VALUE_ERROR,
-            },
-            Self::Redelivery { .. } | Self::Attribute(_) => mqrccf::ATTR_VALUE_ERROR,
-        }
-    }
-
-    /// The line that `runmqsc` would print for it.
-    ///
-    /// Source: IBM MQ, AMQ8nnn messages; AMQ8405 stands for every attribute that is not right, with our own text that says
-    /// what is allowed.
-    #[must_use]
-    pub fn message(&self) -> OperatorMessage {
-        let message = |id, text| OperatorMessage { id, text };
-        match self {
-            Self::Version { .. } => message("AMQ8101S", format!("Unexpected error: {self}.")),
-            Self::NotYet { .. } => message(
-                "FMQ8050E",
-                "This command needs every node of the cluster to run this release of FerryMQ. Start the stopped nodes, upgrade the older ones, and confirm an upgrade with `ferrymq cluster upgrade --confirm`."
-                    .to_owned(),
-            ),
-            Self::Changed { what, last } => {
-                let by = match last.author.as_str() {
-                    "" => "a program",
-                    author => author,
-                };
-                let (date, time) = (mqsc_date(last.time), mqsc_time(last.time));
-                message(
-                    "FMQ8051E",
-                    format!(
-                        "{what} was changed by {by} on {date} at {time} UTC, after you last read it. Display it, then repeat the command if it still applies."
-                    ),
-                )
-            }
-            Self::QueueManagerExists { name } => message(
-                "AMQ8110E",
-                format!("FerryMQ queue manager {name} already exists."),
-            ),
-            Self::QueueManagerNotFound { name } => message(
-                "AMQ8118E",
-                format!("FerryMQ queue manager {name} does not exist."),
-            ),
-            Self::Exists { kind, name } => {
-                if !kind.is_channel() {
-                    message("AMQ8150E", format!("FerryMQ object {name} already exists."))
-                } else {
-                    message(
-                        "AMQ8226E",
-                        format!("FerryMQ channel {name} already exists."),
-                    )
-                }
-            }
-            Self::NotFound { class, name } => match class {
-                ObjectClass::Queue
-                | ObjectClass::Process
-                | ObjectClass::Redelivery
-                | ObjectClass::DeadLetterRule
-                | ObjectClass::Kept(_) => {
-                    message("AMQ8147E", format!("FerryMQ object {name} not found."))
-                }
-                ObjectClass::Channel => message("AMQ8227E", format!("Channel {name} not found.")),
-            },
-            Self::WrongType { name, found } => message(
-                "AMQ8151E",
-                format!("FerryMQ object {name} has a different type: {found}."),
-            ),
-            Self::LikeWrongType { name, found } => message(
-                "AMQ8152E",
-                format!("Source FerryMQ object {name} has a different type: {found}."),
-            ),
-            Self::Name { name, why } => message(
-                "AMQ8424E",
-                format!("Error detected in a name keyword: '{name}': {why}."),
-            ),
-            Self::ChannelRule { profile, problem } => match problem {
-                ChannelRuleProblem::Exists => message(
-                    "AMQ8871E",
-                    format!("FerryMQ channel authentication record of {profile} already exists."),
-                ),
-                ChannelRuleProblem::NotFound => message(
-                    "AMQ8884E",
-                    format!("FerryMQ channel authentication record of {profile} not found."),
-                ),
-                ChannelRuleProblem::TooMany => message(
-                    "FMQ8002E",
-                    format!(
-                        "Profile {profile} would have more than {RULES_OF_PROFILE_MAX} channel authentication records, or one of them more than {RULE_LIST_MAX} entries."
-                    ),
-                ),
-            },
-            Self::Authority { profile, problem } => match problem {
-                AuthorityProblem::NotFound => message(
-                    "AMQ8147E",
-                    format!("FerryMQ authority record of {profile} not found."),
-                ),
-                AuthorityProblem::TooMany => message(
-                    "FMQ8027E",
-                    format!(
-                        "Profile {profile} would have more than {ENTITIES_OF_PROFILE_MAX} authority records."
-                    ),
-                ),
-            },
-            Self::Redelivery { pattern, why } => message(
-                "FMQ8004E",
-                format!("Redelivery policy {pattern} is refused: {why}."),
-            ),
-            Self::Attribute(AttributeError {
-                keyword,
-                problem: AttributeProblem::Value { given, allowed },
-            }) if keyword == crate::uniform::REFUSAL => message(
-                "FMQ9660E",
-                format!("Nothing was changed in uniform cluster {given}: {allowed}."),
-            ),
-            Self::Attribute(error) => {
-                let id = match (&error.problem, error.keyword.as_str()) {
-                    (AttributeProblem::Required, "CONNAME") => "AMQ8214E",
-                    (
-                        AttributeProblem::Required
-                        | AttributeProblem::Unknown
-                        | AttributeProblem::NotSupported
-                        | AttributeProblem::NotApplicable
-                        | AttributeProblem::ReadOnly
-                        | AttributeProblem::Repeated
-                        | AttributeProblem::Value { .. },
-                        _,
-                    ) => "AMQ8405E",
-                };
-                let text = error.to_string();
-                let rest = text.strip_prefix("attribute ").unwrap_or(&text);
-                message(id, format!("Attribute {rest}."))
-            }
-        }
+    pub fn deleted_profiles(&self) -> Vec<AuthorityProfile> {
+        let Self::Deleted { kind, name, .. } = self else {
+            return Vec::new();
+        };
+        let mut names = vec![name.into(), QueueName::mq_form(name)];
+        names.dedup();
+        let object = AuthorityObject::of_class(kind.class());
+        names
+            .iter()
+            .filter_map(|name| AuthorityProfile::new(object?, name))
+            .collect()
     }
 }

@@ -4,10 +4,13 @@ use core::time::Duration;
 
 use ferrymq_types::AttributeValue;
 
+use crate::channel_rule::CheckClient;
+use crate::kept::KeptName;
 use crate::kept::authinfo::keys;
+use crate::kind::KeptKind;
+use crate::queue_manager::QueueManager;
 use crate::queue_manager::keys::CONNAUTH;
 use crate::table::Key;
-use crate::{CheckClient, KeptKind, KeptName, QueueManager};
 
 const AUTHINFO: KeptKind = KeptKind::AuthenticationInformation;
 

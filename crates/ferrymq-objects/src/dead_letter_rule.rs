@@ -7,14 +7,13 @@ use core::time::Duration;
 use ferrymq_deadletter::{
     Code, Conditions, DeadLetterAction, PoisonAction, QuarantineAction, Terms,
 };
-use ferrymq_types::{ObjectId, ObjectName, QueueManagerName, QueueName, Timestamp};
+use ferrymq_types::{AttributeValue, ObjectId, ObjectName, QueueManagerName, QueueName, Timestamp};
 
+use crate::attribute::{AttributeError, AttributeForm, AttributeProblem};
+use crate::kind::ObjectKind;
 use crate::table::codec::{Seconds, YesNo, codec, date, time};
 use crate::table::forms::{DESCRIPTION, NAME, NINES, SHOWN, number, one_of, text};
-use crate::table::{Row, Tabled, attributes, find_spec, specs, words};
-use crate::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, ObjectKind,
-};
+use crate::table::{Row, Tabled, attributes, words};
 
 words!(DeadLetterAction: "IGNORE" = Ignore, "RETRY" = Retry, "KILL" = Kill, "FORWARD" = Forward, "REJECT" = Reject, "HOLD" = Hold);
 words!(PoisonAction: "MOVE" = Move, "DROP" = Drop, "REJECT" = Reject, "FAULT" = Fault);
@@ -127,19 +126,6 @@ impl Tabled for DeadLetterRule {
     fn object_kind(&self) -> Option<ObjectKind> {
         Some(ObjectKind::DeadLetterRule)
     }
-}
-
-/// The attribute of a rule that `word`, in upper case, means.
-///
-/// # Errors
-/// [`AttributeProblem`]: not known.
-pub fn dead_letter_rule_attribute(word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-    find_spec::<DeadLetterRule>(None, word)
-}
-
-/// The attributes of a rule, alphabetically.
-pub fn dead_letter_rule_attributes() -> impl Iterator<Item = &'static AttributeSpec> {
-    specs::<DeadLetterRule>(None)
 }
 
 impl DeadLetterRule {

@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use crate::Enabled;
+use crate::table::codec::Enabled;
+use crate::table::words;
 
 /// Which service interval event of a queue is on first. `QSVCIEV`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -15,6 +16,7 @@ pub enum ServiceIntervalEvent {
     #[default]
     None,
 }
+words!(ServiceIntervalEvent: "HIGH" = High, "OK" = Ok, "NONE" = None);
 
 /// Performance events of a local queue; none is reported while `PERFMEV` of the queue manager is off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

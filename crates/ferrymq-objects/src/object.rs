@@ -1,52 +1,25 @@
-//! What the objects of all classes have in common: names, an identity, times, and checks against the others.
-
-use core::str::FromStr;
+//! What the objects of all classes have in common: a name, an identity and times.
 
 use ferrymq_types::{ChannelName, ObjectId, ObjectName, ProcessName, QueueName, Timestamp};
 
 use crate::attribute::shorten;
-use crate::redelivery::check::{check_change, check_new_queue};
-use crate::table::{Tabled, stored};
-use crate::{
-    AmqpChannel, AttributeError, AttributeProblem, AttributeValue, Attributes, Channel, Command,
-    CommandError, DeadLetterRule, ObjectKind, ObjectMap, Process, Queue, QueueManager,
-    RedeliveryPattern, RedeliveryPolicy, queue,
-};
+use crate::channel::Channel;
+use crate::dead_letter_rule::DeadLetterRule;
+use crate::error::CommandError;
+use crate::kept::{KeptName, KeptObject};
+use crate::kind::{ObjectClass, ObjectKind};
+use crate::lookup::of_class;
+use crate::policy::RedeliveryPolicy;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::process::Process;
+use crate::queue::{Queue, local, local_mut};
+use crate::queue_manager::{ObjectMap, QueueManager};
+use crate::table::Tabled;
 
-pub(crate) fn not_a_name(text: &str, why: &ferrymq_types::NameError) -> CommandError {
-    CommandError::Name {
+fn named<N>(text: &str, name: Result<N, impl ToString>) -> Result<N, CommandError> {
+    name.map_err(|why| CommandError::Name {
         name: shorten(text),
         why: why.to_string(),
-    }
-}
-
-pub(crate) fn queue_name(text: &str) -> Result<QueueName, CommandError> {
-    let name = QueueName::new(text).map_err(|e| not_a_name(text, &e))?;
-    if name.is_poison_queue() {
-        return Err(CommandError::Name {
-            name: shorten(text),
-            why: "poison queues are created automatically and cannot be defined".to_owned(),
-        });
-    }
-    Ok(name)
-}
-
-pub(crate) fn channel_name(text: &str) -> Result<ChannelName, CommandError> {
-    ChannelName::new(text).map_err(|e| not_a_name(text, &e))
-}
-
-pub(crate) fn process_name(text: &str) -> Result<ProcessName, CommandError> {
-    ProcessName::new(text).map_err(|e| not_a_name(text, &e))
-}
-
-pub(crate) fn object_name(text: &str) -> Result<ObjectName, CommandError> {
-    ObjectName::new(text).map_err(|e| not_a_name(text, &e))
-}
-
-pub(crate) fn pattern(text: &str) -> Result<RedeliveryPattern, CommandError> {
-    RedeliveryPattern::new(text).map_err(|e| CommandError::Name {
-        name: shorten(text),
-        why: e.to_string(),
     })
 }
 
@@ -54,29 +27,16 @@ pub(crate) fn pattern(text: &str) -> Result<RedeliveryPattern, CommandError> {
 pub(crate) trait Object: Tabled + Clone {
     type Name: Ord + Clone + AsRef<str>;
 
-    /// The key of the name in a snapshot.
-    const NAME_KEY: &str;
-
     fn objects(queue_manager: &QueueManager) -> &ObjectMap<Self::Name, Self>;
     fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<Self::Name, Self>;
     /// Its id, its name and the time of its last change.
     fn identity(&self) -> (ObjectId, &Self::Name, Timestamp);
     fn identity_mut(&mut self) -> (&mut ObjectId, &mut Self::Name, &mut Timestamp);
 
-    /// The keys in a snapshot that are not in the attribute table.
-    const FIXED_KEYS: &[&str] = &[Self::NAME_KEY, stored::ID, stored::ALTERED];
-
-    /// The name `text`, in the name space of `name`.
-    fn sibling(name: &Self::Name, text: &str) -> Result<Self::Name, CommandError>;
+    /// Checks the name of an object of `class`.
+    fn name(class: ObjectClass, text: &str) -> Result<Self::Name, CommandError>;
+    /// An object of `kind` with the attributes that it has without a default object.
     fn built_in(kind: ObjectKind, name: Self::Name) -> Option<Self>;
-    /// An object with the name and kind that a snapshot gives, and default attributes.
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError>;
-
-    /// How a snapshot gives a name.
-    fn stored_name(name: &Self::Name) -> &str {
-        name.as_ref()
-    }
-
     /// Whether `given` finds it only because the two names have the same hash.
     fn collides_with(&self, _given: &Self::Name) -> bool {
         false
@@ -87,11 +47,6 @@ pub(crate) trait Object: Tabled + Clone {
         given
     }
 
-    /// How a snapshot gives its kind, if the class has several.
-    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
-        None
-    }
-
     /// `None` if its kind records no time of creation.
     fn created(&self) -> Option<Timestamp> {
         None
@@ -99,32 +54,6 @@ pub(crate) trait Object: Tabled + Clone {
 
     fn created_mut(&mut self) -> Option<&mut Timestamp> {
         None
-    }
-
-    /// Takes over what remains true of the definition that it replaces, where all nodes understand commands up to `version`.
-    fn succeed(&mut self, _before: Option<&Self>, _version: u32) {}
-
-    /// Reads that from a snapshot.
-    fn restore(&mut self, _stored: &Attributes) {}
-
-    /// Whether it has the type that a command's attributes name, where the kind does not decide that.
-    fn check_type(&self, _kind: ObjectKind, _: &Attributes) -> Result<(), AttributeError> {
-        Ok(())
-    }
-
-    /// Whether it can be among the others, where all nodes understand commands up to `version`.
-    fn check(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
-        Ok(())
-    }
-
-    /// Whether it can come to the others, where it is new.
-    fn check_new(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
-        Ok(())
-    }
-
-    /// Whether the others can do without it.
-    fn check_deletion(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
-        Ok(())
     }
 
     fn kind_of(&self) -> ObjectKind {
@@ -150,13 +79,13 @@ pub(crate) trait Object: Tabled + Clone {
     }
 }
 
-/// Names the map of the queue manager that holds a class, the field and type of its names, and their key in a snapshot. If the fields
-/// `id`, `altered` and the name are in a part of the object, the two methods that return this part follow.
+/// Names the map of the queue manager that holds a class, and the field and type of its names. If the fields `id`, `altered` and the
+/// name are in a part of the object, the two methods that return this part follow.
 macro_rules! identity {
-    ($map:ident, $name:ident: $type:ty as $key:path $(, $part:ident, $part_mut:ident)?) => {
+    ($map:ident, $name:ident: $type:ty  $(, $part:ident, $part_mut:ident)?) => {
         type Name = $type;
 
-        const NAME_KEY: &str = $key;
+
 
         fn objects(queue_manager: &QueueManager) -> &$crate::ObjectMap<$type, Self> {
             &queue_manager.$map
@@ -178,35 +107,20 @@ macro_rules! identity {
     };
 }
 
-pub(crate) use identity;
-
-/// The kind of a queue or channel in a snapshot.
-fn stored_type(kind: ObjectKind) -> (&'static str, AttributeValue) {
-    (
-        stored::TYPE,
-        AttributeValue::Word(kind.type_word().to_owned()),
-    )
-}
-
-/// [`Object::blank`] of a queue or channel.
-fn blank_of_type<T: Object<Name: FromStr>>(attributes: &Attributes) -> Result<T, AttributeError> {
-    let name = stored::name(attributes, T::NAME_KEY)?;
-    let kind = stored::parsed(attributes, stored::TYPE, ObjectKind::from_type_word)?;
-    T::built_in(kind, name)
-        .ok_or_else(|| AttributeError::new(stored::TYPE, AttributeProblem::NotApplicable))
-}
-
 impl Object for Queue {
-    identity!(queues, name: QueueName as stored::QUEUE, base, base_mut);
+    identity!(queues, name: QueueName, base, base_mut);
 
-    const FIXED_KEYS: &[&str] = &stored::KEYS;
-
-    fn sibling(_: &QueueName, text: &str) -> Result<QueueName, CommandError> {
-        queue_name(text)
+    fn name(_: ObjectClass, text: &str) -> Result<QueueName, CommandError> {
+        let name = named(text, QueueName::new(text))?;
+        if name.is_poison_queue() {
+            let why = "poison queues are created automatically and cannot be defined";
+            return named(text, Err(why));
+        }
+        Ok(name)
     }
 
-    fn stored_name(name: &QueueName) -> &str {
-        name.stored_name()
+    fn built_in(kind: ObjectKind, name: QueueName) -> Option<Self> {
+        Self::with_defaults(kind, name)
     }
 
     fn collides_with(&self, given: &QueueName) -> bool {
@@ -218,162 +132,85 @@ impl Object for Queue {
         if own.has_two_forms() { own } else { given }
     }
 
-    fn built_in(kind: ObjectKind, name: QueueName) -> Option<Self> {
-        Self::with_defaults(kind, name)
-    }
-
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        blank_of_type(attributes)
-    }
-
-    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
-        Some(stored_type(self.kind()))
-    }
-
     fn created(&self) -> Option<Timestamp> {
-        queue::local(self).map(|q| q.created)
+        local(self).map(|q| q.created)
     }
 
     fn created_mut(&mut self) -> Option<&mut Timestamp> {
-        queue::local_mut(self).map(|q| &mut q.created)
-    }
-
-    fn succeed(&mut self, before: Option<&Self>, version: u32) {
-        let is_stored = version >= Command::VERSION_OF_SHARED_TIMES;
-        let before =
-            before.filter(|it| is_stored && queue::local(it).is_none() && self.has_same_route(it));
-        self.set_redirected(before.map(Self::redirected));
-    }
-
-    fn restore(&mut self, attributes: &Attributes) {
-        self.set_redirected(stored::time(attributes, stored::REDIRECTED).ok());
-    }
-
-    fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
-        self.check_attributes()?;
-        if version >= Command::VERSION_OF_CHECKS {
-            self.check_clusters(queue_manager.queues.get(&self.base().name))?;
-        }
-        Ok(())
-    }
-
-    fn check_new(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
-        match self {
-            Self::Local(queue) => check_new_queue(queue_manager, queue, version),
-            Self::Remote(_) | Self::Alias(_) | Self::Model(_) => Ok(()),
-        }
+        local_mut(self).map(|q| &mut q.created)
     }
 }
 
 impl Object for Channel {
-    identity!(channels, name: ChannelName as stored::CHANNEL, base, base_mut);
+    identity!(channels, name: ChannelName, base, base_mut);
 
-    const FIXED_KEYS: &[&str] = &stored::KEYS;
-
-    fn sibling(_: &ChannelName, text: &str) -> Result<ChannelName, CommandError> {
-        channel_name(text)
+    fn name(_: ObjectClass, text: &str) -> Result<ChannelName, CommandError> {
+        named(text, ChannelName::new(text))
     }
 
     fn built_in(kind: ObjectKind, name: ChannelName) -> Option<Self> {
         Self::with_defaults(kind, name)
     }
-
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        blank_of_type(attributes)
-    }
-
-    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
-        Some(stored_type(self.kind()))
-    }
-
-    fn check_type(&self, kind: ObjectKind, attributes: &Attributes) -> Result<(), AttributeError> {
-        let (given, own) = (kind.type_word_of(attributes), self.type_word());
-        if (given == AmqpChannel::TYPE) == (own == AmqpChannel::TYPE) {
-            return Ok(());
-        }
-        let problem = AttributeProblem::Value {
-            given: given.to_owned(),
-            allowed: format!("{own}, the type of channel {}", self.base().name),
-        };
-        Err(AttributeError::new("CHLTYPE", problem))
-    }
-
-    fn check(&self, _: &QueueManager, version: u32) -> Result<(), CommandError> {
-        if let Self::ServerConnection(channel) = self
-            && let Some(amqp) = channel.amqp()
-        {
-            amqp.check()?;
-        }
-        // The node fills in its own address; a dry run does not know it.
-        if matches!(self, Self::ClusterReceiver(_)) && version >= Command::VERSION_OF_IBM_DEFAULTS {
-            return Ok(());
-        }
-        Ok(self.check_required()?)
-    }
 }
 
 impl Object for Process {
-    identity!(processes, name: ProcessName as stored::PROCESS);
+    identity!(processes, name: ProcessName);
 
-    fn sibling(_: &ProcessName, text: &str) -> Result<ProcessName, CommandError> {
-        process_name(text)
+    fn name(_: ObjectClass, text: &str) -> Result<ProcessName, CommandError> {
+        named(text, ProcessName::new(text))
     }
 
     fn built_in(_: ObjectKind, name: ProcessName) -> Option<Self> {
         Some(Self::with_defaults(name))
     }
-
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        stored::name(attributes, Self::NAME_KEY).map(Self::with_defaults)
-    }
 }
 
 impl Object for RedeliveryPolicy {
-    identity!(redelivery, pattern: RedeliveryPattern as stored::PATTERN);
+    identity!(redelivery, pattern: RedeliveryPattern);
 
-    fn sibling(_: &RedeliveryPattern, text: &str) -> Result<RedeliveryPattern, CommandError> {
-        pattern(text)
+    fn name(_: ObjectClass, text: &str) -> Result<RedeliveryPattern, CommandError> {
+        named(text, RedeliveryPattern::new(text))
     }
 
     fn built_in(_: ObjectKind, name: RedeliveryPattern) -> Option<Self> {
         Some(Self::empty(name))
     }
-
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        stored::parsed(attributes, Self::NAME_KEY, |text| pattern(text).ok()).map(Self::empty)
-    }
-
-    /// Whether it can be meant, and so can every other with it: it may be what they inherit from.
-    fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
-        check_change(queue_manager, &self.pattern, Some(self), version)
-    }
-
-    /// Whether the others can be meant without it.
-    fn check_deletion(
-        &self,
-        queue_manager: &QueueManager,
-        version: u32,
-    ) -> Result<(), CommandError> {
-        check_change(queue_manager, &self.pattern, None, version)
-    }
 }
 
 impl Object for DeadLetterRule {
-    identity!(dead_letter_rules, name: ObjectName as stored::NAME);
+    identity!(dead_letter_rules, name: ObjectName);
 
-    fn sibling(_: &ObjectName, text: &str) -> Result<ObjectName, CommandError> {
-        object_name(text)
+    fn name(_: ObjectClass, text: &str) -> Result<ObjectName, CommandError> {
+        named(text, ObjectName::new(text))
     }
 
     fn built_in(_: ObjectKind, name: ObjectName) -> Option<Self> {
         Some(Self::with_defaults(name))
     }
+}
 
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        stored::name(attributes, Self::NAME_KEY).map(Self::with_defaults)
+impl Object for KeptObject {
+    identity!(kept, name: KeptName);
+
+    fn name(class: ObjectClass, text: &str) -> Result<KeptName, CommandError> {
+        let ObjectClass::Kept(kind) = class else {
+            return named(text, Err("it names another kind of object"));
+        };
+        named(text, KeptName::new(kind, text))
     }
 
-    fn check(&self, _: &QueueManager, _: u32) -> Result<(), CommandError> {
-        Ok(self.check_required()?)
+    fn built_in(_: ObjectKind, name: KeptName) -> Option<Self> {
+        Some(Self::with_defaults(name))
+    }
+}
+
+impl QueueManager {
+    /// Whether it has an object of this class and name.
+    #[must_use]
+    pub fn has_object(&self, class: ObjectClass, name: &str) -> bool {
+        fn has<T: Object>(owner: &QueueManager, class: ObjectClass, name: &str) -> bool {
+            T::name(class, name).is_ok_and(|name| T::objects(owner).contains_key(&name))
+        }
+        of_class!(class, has(self, class, name))
     }
 }

@@ -3,10 +3,12 @@
 use ferrymq_types::{ObjectId, QueueManagerId, Timestamp};
 
 use crate::attribute::{AttributeError, AttributeProblem};
-use crate::{
-    Applied, AuthorityObject, AuthorityProblem, AuthorityProfile, ChannelRuleProblem, CommandError,
-    LastChange, ObjectClass, ObjectKind, RequestId,
-};
+use crate::authority_record::{AuthorityObject, AuthorityProblem, AuthorityProfile};
+use crate::channel_rule::ChannelRuleProblem;
+use crate::command::{Applied, RequestId};
+use crate::error::CommandError;
+use crate::kind::{ObjectClass, ObjectKind};
+use crate::last_change::LastChange;
 
 /// A command that was applied or refused, so that its repetition gets the same answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,13 +47,16 @@ impl Remembered {
     }
 }
 
+/// The refusal of a uniform cluster is stored as that of a value of this keyword.
+const UNIFORM_REFUSAL: &str = "UNIFORM CLUSTER";
+
 fn words<const N: usize>(parts: [&str; N]) -> Vec<String> {
     parts.into_iter().map(str::to_owned).collect()
 }
 
 fn applied_words(applied: &Applied) -> Vec<String> {
     let object = |word: &str, kind: &ObjectKind, name: &str, id: &ObjectId| {
-        words([word, kind.type_word(), name, &id.to_string()])
+        words([word, kind.stored_word(), name, &id.to_string()])
     };
     match applied {
         Applied::QueueManagerCreated { id } => words(["QMGR_CREATED", &id.to_string()]),
@@ -119,18 +124,18 @@ fn error_words(error: &CommandError) -> Vec<String> {
         ]),
         CommandError::QueueManagerExists { name } => words(["QMGR_EXISTS", name]),
         CommandError::QueueManagerNotFound { name } => words(["QMGR_NOT_FOUND", name]),
-        CommandError::Exists { kind, name } => words(["EXISTS", kind.type_word(), name]),
+        CommandError::Exists { kind, name } => words(["EXISTS", kind.stored_word(), name]),
         CommandError::NotFound { class, name } => match class {
             ObjectClass::Queue => words(["QUEUE_NOT_FOUND", name]),
             ObjectClass::Channel => words(["CHANNEL_NOT_FOUND", name]),
             ObjectClass::Process => words(["PROCESS_NOT_FOUND", name]),
             ObjectClass::Redelivery => words(["REDELIVERY_NOT_FOUND", name]),
             ObjectClass::DeadLetterRule => words(["DLQRULE_NOT_FOUND", name]),
-            ObjectClass::Kept(kind) => words(["NOT_FOUND", kind.noun(), name]),
+            ObjectClass::Kept(kind) => words(["NOT_FOUND", kind.word(), name]),
         },
-        CommandError::WrongType { name, found } => words(["WRONG_TYPE", found.type_word(), name]),
+        CommandError::WrongType { name, found } => words(["WRONG_TYPE", found.stored_word(), name]),
         CommandError::LikeWrongType { name, found } => {
-            words(["LIKE_WRONG_TYPE", found.type_word(), name])
+            words(["LIKE_WRONG_TYPE", found.stored_word(), name])
         }
         CommandError::Name { name, why } => words(["NAME", name, why]),
         CommandError::ChannelRule { profile, problem } => words([
@@ -149,6 +154,7 @@ fn error_words(error: &CommandError) -> Vec<String> {
             profile,
         ]),
         CommandError::Redelivery { pattern, why } => words(["REDELIVERY_REFUSED", pattern, why]),
+        CommandError::Uniform { cluster, why } => words(["VALUE", UNIFORM_REFUSAL, cluster, why]),
         CommandError::Attribute(AttributeError { keyword, problem }) => match problem {
             AttributeProblem::Unknown => words(["UNKNOWN", keyword]),
             AttributeProblem::NotSupported => words(["NOT_SUPPORTED", keyword]),
@@ -250,6 +256,10 @@ fn read_error(words: &[&str]) -> Option<CommandError> {
         ["READ_ONLY", keyword] => attribute(keyword, AttributeProblem::ReadOnly),
         ["REQUIRED", keyword] => attribute(keyword, AttributeProblem::Required),
         ["REPEATED", keyword] => attribute(keyword, AttributeProblem::Repeated),
+        ["VALUE", UNIFORM_REFUSAL, cluster, why] => CommandError::Uniform {
+            cluster: cluster.into(),
+            why: why.into(),
+        },
         ["VALUE", keyword, given, allowed] => attribute(
             keyword,
             AttributeProblem::Value {

@@ -2,13 +2,13 @@
 
 use ferrymq_types::{ObjectId, ProcessName, Timestamp};
 
+use crate::attribute::{
+    APPLICATION_TYPE_UNIX, AttributeForm, application_type_number, application_type_value,
+};
+use crate::kind::ObjectKind;
 use crate::table::codec::{codec, date, time};
 use crate::table::forms::{DESCRIPTION, SHOWN, text};
-use crate::table::{Row, Tabled, attributes, find_spec, specs};
-use crate::{
-    AttributeForm, AttributeProblem, AttributeSpec, ObjectKind, application_type_number,
-    application_type_value,
-};
+use crate::table::{Row, Tabled, attributes};
 
 /// An application that a trigger monitor starts. `PROCESS`.
 ///
@@ -64,19 +64,6 @@ impl Tabled for Process {
     }
 }
 
-/// The attribute of a process that `word`, in upper case, means.
-///
-/// # Errors
-/// [`AttributeProblem`]: not known or not supported.
-pub fn process_attribute(word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-    find_spec::<Process>(None, word)
-}
-
-/// The attributes of a process, alphabetically.
-pub fn process_attributes() -> impl Iterator<Item = &'static AttributeSpec> {
-    specs::<Process>(None)
-}
-
 impl Process {
     /// A process with IBM MQ's defaults, id and time zero.
     #[must_use]
@@ -85,7 +72,7 @@ impl Process {
             id: ObjectId::ZERO,
             name,
             description: String::new(),
-            application_type: crate::attribute::APPLICATION_TYPE_UNIX,
+            application_type: APPLICATION_TYPE_UNIX,
             application_id: String::new(),
             environment_data: String::new(),
             user_data: String::new(),

@@ -4,10 +4,9 @@
 
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode, TemporaryName};
 
-use crate::{
-    AliasQueue, ClusterMember, ClusterQueue, DefinitionType, LocalQueue, Queue, QueueManager,
-    TargetType, Usage,
-};
+use crate::clusters::{ClusterMember, ClusterQueue};
+use crate::queue::{AliasQueue, DefinitionType, LocalQueue, Queue, TargetType, Usage, as_local};
+use crate::queue_manager::QueueManager;
 
 /// The name to which cluster members send their publications. There is no such queue: what arrives for it is published.
 pub const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
@@ -72,13 +71,6 @@ enum Choice {
     No,
 }
 
-const fn as_local(queue: &Queue) -> Option<&LocalQueue> {
-    match queue {
-        Queue::Local(q) => Some(q),
-        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
-    }
-}
-
 /// A queue manager alias that stands for no queue manager.
 const fn is_blank_alias(queue: &Queue) -> bool {
     matches!(queue, Queue::Remote(it) if it.remote_name.is_none() && it.remote_queue_manager.is_none())
@@ -87,6 +79,11 @@ const fn is_blank_alias(queue: &Queue) -> bool {
 impl QueueManager {
     fn is_me(&self, name: &QueueManagerName) -> bool {
         *name == self.attributes.name
+    }
+
+    /// The queue that an open of `name` reaches.
+    fn queue_named(&self, name: &QueueName) -> Option<&Queue> {
+        self.queue(name).or_else(|| self.former_target(name))
     }
 
     /// Whether a name means this queue manager: its own, or a queue manager alias with that or a blank `RQMNAME`.

@@ -4,7 +4,8 @@ use core::time::Duration;
 
 use ferrymq_types::ChannelName;
 
-use crate::{QueueManager, channel, queue_manager};
+use crate::channel;
+use crate::queue_manager::{self, QueueManager};
 
 impl QueueManager {
     /// Whether what a channel does is written to [`STATISTICS_QUEUE`](crate::STATISTICS_QUEUE). `LOW`, `MEDIUM` and `HIGH` are the same

@@ -9,9 +9,13 @@ use ferrymq_types::{
     ReasonCode, TopicString,
 };
 
+use crate::attribute::Attributes;
 use crate::kept::subscription::keys;
-use crate::table::Key;
-use crate::{KeptKind, KeptName, KeptObject, QueueManager, TopicError};
+use crate::kept::{KeptName, KeptObject};
+use crate::kind::{KeptKind, ObjectKind};
+use crate::queue_manager::QueueManager;
+use crate::table::{Key, Tabled};
+use crate::topic::TopicError;
 
 /// What the wildcards of a subscription are. `WSCHEMA`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -117,7 +121,7 @@ fn digits(text: &str) -> &str {
 impl KeptObject {
     /// The subscriptions of a queue manager that commands defined, and that are to be; the default object is none.
     pub fn subscriptions(queue_manager: &QueueManager) -> impl Iterator<Item = &Self> {
-        let default = KeptKind::Subscription.default_object(&crate::Attributes::new());
+        let default = ObjectKind::Kept(KeptKind::Subscription).default_object();
         let kept = queue_manager.kept.values();
         kept.filter(|object| object.name.kind() == KeptKind::Subscription)
             .filter(move |object| object.name.as_str() != default)
@@ -190,10 +194,11 @@ impl KeptObject {
     ///
     /// # Errors
     /// 2440 for a name that is none, 2046 for an attribute that a subscription does not have or take.
-    pub fn subscription(name: &str, attributes: &crate::Attributes) -> Result<Self, ReasonCode> {
+    pub fn subscription(name: &str, attributes: &Attributes) -> Result<Self, ReasonCode> {
         let name = KeptName::new(KeptKind::Subscription, name);
         let mut object = Self::with_defaults(name.map_err(|_| ReasonCode::SUB_NAME_ERROR)?);
-        crate::table::Tabled::set_all(&mut object, attributes)
+        object
+            .set_all(attributes)
             .map_err(|_| ReasonCode::OPTIONS_ERROR)?;
         Ok(object)
     }

@@ -8,16 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AttributeValue, Persistence, Priority, QueueName, Timestamp, TopicString, TopicStringError,
+    AttributeValue, Persistence, Priority, QueueName, TopicString, TopicStringError,
     topic_and_above,
 };
 
+use crate::channel::UseDlq;
 use crate::kept::topic::keys;
+use crate::kept::{KeptName, KeptObject};
+use crate::kind::KeptKind;
+use crate::queue::{AliasQueue, DefaultInputUse, DefinitionType, ModelQueue, Queue, TargetType};
+use crate::queue_manager::QueueManager;
+use crate::table::codec::Enabled;
 use crate::table::{Key, Tabled, Words, words};
-use crate::{
-    AliasQueue, DefaultInputUse, DefinitionType, Enabled, KeptKind, KeptName, KeptObject,
-    ModelQueue, Queue, QueueManager, TargetType, UseDlq,
-};
 
 /// The object that ends the inheritance. What it does not say is built in.
 pub const BASE_TOPIC: &str = "SYSTEM.BASE.TOPIC";
@@ -156,10 +158,10 @@ impl TopicAttributes {
 
 impl KeptObject {
     /// The base topic of a new queue manager: it says everything.
-    pub(crate) fn base_topic(created: Timestamp, default_persistence: Persistence) -> Self {
+    pub(crate) fn base_topic(default_persistence: Persistence) -> Self {
         let name = KeptName::new(KeptKind::Topic, BASE_TOPIC).expect("a constant that is a name");
         let mut object = Self::with_defaults(name);
-        object.altered = created;
+
         let attributes = TopicAttributes {
             default_persistence,
             ..TopicAttributes::built_in()

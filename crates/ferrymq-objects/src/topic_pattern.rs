@@ -3,7 +3,7 @@
 use ferrymq_selector::LikePattern;
 use ferrymq_types::{ANY_LEVEL, ANY_LEVELS, topic_matches};
 
-use crate::WildcardSchema;
+use crate::subscription::WildcardSchema;
 
 /// The escape character of the `LIKE` patterns that character patterns become.
 const ESCAPE: char = '\\';

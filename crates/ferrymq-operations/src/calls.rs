@@ -9,7 +9,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tower::util::BoxCloneSyncService;
 
 /// The longest message, with room for its descriptor and history.
-const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
+pub const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
 
 /// Any gRPC channel. It is boxed so that each method is compiled once, in this crate.
 pub type Channel =

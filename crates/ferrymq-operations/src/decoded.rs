@@ -19,7 +19,7 @@ const UTF8: Representation = Representation {
 };
 
 /// A message that was got or browsed.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Message {
     /// The descriptor as it is stored: with a header, its format, character set and encoding are those of the header.
     pub descriptor: v1::MessageDescriptor,
@@ -39,6 +39,16 @@ pub struct Message {
     pub position: u64,
     /// What the dead-letter rules do with it next.
     pub ruling: Option<pb::Ruling>,
+    /// The queue that it is on. This and the following fields are empty unless it is [stored](Self::stored).
+    pub queue: String,
+    /// As `ReadMessageResponse.state`.
+    pub state: String,
+    /// When a delayed or scheduled message becomes ready; otherwise 0.
+    pub due_ms: u64,
+    /// Why it last failed on this queue.
+    pub last_cause: String,
+    /// For the original of an edited message: the edit as a unified diff.
+    pub difference: String,
 }
 
 fn text_property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a str> {
@@ -84,8 +94,7 @@ impl Message {
             header,
             size: body.len() as u64,
             body,
-            position: 0,
-            ruling: None,
+            ..Self::default()
         }
     }
 
@@ -99,8 +108,25 @@ impl Message {
             size: message.size + cut,
             position: found.position,
             ruling: found.ruling,
+            queue: found.queue,
+            state: found.state,
+            due_ms: found.due_ms,
+            last_cause: found.last_cause,
+            difference: found.difference,
             ..message
         }
+    }
+
+    /// Whether an edited version was sent in its place.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.state == "replaced" || !self.difference.is_empty()
+    }
+
+    /// Whether a retry would make it ready on the queue where it is.
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        matches!(self.state.as_str(), "delayed" | "scheduled" | "held") && self.death.is_none()
     }
 
     /// The message id in hexadecimal digits.

@@ -10,21 +10,26 @@ mod ids;
 mod moves;
 mod operations;
 mod origin;
+mod plans;
 mod properties;
+mod reports;
 mod trace;
 mod transport;
 
-pub use calls::{Call, Channel};
+pub use calls::{Call, Channel, RESPONSE_BYTES_MAX};
 pub use decoded::Message;
 pub use facts::{DEAD_LETTER_FACTS, Fact, FactValue, Facts};
 pub use hex_dump::hex_dump;
 pub use ids::{id_text, parse_full_id, parse_id, parse_wanted_id};
 pub use moves::{
-    Members, MoveProgress, REMOVED_QUEUE, Reach, combined_selector, skips_replaced_originals,
+    Members, MoveProgress, REMOVED_QUEUE, Reach, combined_selector, job_request,
+    skips_replaced_originals,
 };
 pub use operations::{COMMANDS_TOGETHER_MAX, Operations};
 pub use origin::{log_texts, origin_selector, origin_text, queue_text};
+pub use plans::{Plan, PlanReport};
 pub use properties::{is_shown, parse_assignment, parse_property, property_text};
+pub use reports::{attribute_pair, cause_hash_text, group_label, refused_count};
 pub use trace::{TRACE_PARENT, TRACE_STATE, TraceId};
 pub use transport::{Responses, Transport, in_process};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use ferrymq_proto::admin_v1::move_messages_request::To;
-use ferrymq_proto::admin_v1::{MoveMessagesRequest, MoveMessagesResponse};
+use ferrymq_proto::admin_v1::{MoveMessagesRequest, MoveMessagesResponse, PlanJobRequest};
 
-use crate::TraceId;
+use crate::{InvalidValue, TraceId};
 
 /// Where discarded messages stay while they can be restored.
 pub const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
@@ -60,6 +60,34 @@ pub fn skips_replaced_originals(request: &MoveMessagesRequest) -> bool {
     let filter = request.filter.as_ref();
     let is_removed = request.queue == REMOVED_QUEUE || matches!(request.to, Some(To::Back(_)));
     is_removed && filter.is_none_or(|filter| filter.message_id.is_none())
+}
+
+/// The same move as a redrive job, which watches the outcome of canary batches and survives restarts.
+///
+/// # Errors
+/// It is neither a retry nor a move to a named queue.
+pub fn job_request(
+    request: MoveMessagesRequest,
+    canary: Vec<u32>,
+) -> Result<PlanJobRequest, InvalidValue> {
+    let target = match request.to {
+        Some(To::Origin(_)) => String::new(),
+        Some(To::Target(target)) if !target.is_empty() => target,
+        _ => {
+            let text = "only a retry or a move to a named queue can have canary batches";
+            return Err(InvalidValue(text.to_owned()));
+        }
+    };
+    Ok(PlanJobRequest {
+        queue_manager: request.queue_manager,
+        queue: request.queue,
+        target,
+        filter: request.filter,
+        limit: request.limit,
+        rate: request.rate,
+        canary,
+        ..Default::default()
+    })
 }
 
 /// The selector for messages that match the user's selector, an [origin's](crate::origin_selector) and a trace id.

@@ -10,6 +10,7 @@ use tonic::Streaming;
 
 use crate::calls::Call;
 use crate::moves::{Members, MoveProgress, Reach};
+use crate::plans::{Plan, PlanReport};
 use crate::transport::{Responses, Transport};
 
 /// The most commands that [`Operations::run_mqsc_commands`] takes.
@@ -68,6 +69,12 @@ pub trait Operations: Transport {
         is_complete
             .then_some(reports)
             .ok_or_else(Self::incomplete_response)
+    }
+
+    /// Makes all the changes of a plan, or none if one is refused. After a lost connection or 9002, either all were made or none.
+    async fn run_plan(&self, plan: Plan) -> Outcome<PlanReport, Self> {
+        let total = plan.commands.len() as u64;
+        PlanReport::new(self.call(plan).await?, total).ok_or_else(Self::incomplete_response)
     }
 
     /// The definitions as lines of MQSC, and their version for [`Self::run_mqsc_having_seen`].

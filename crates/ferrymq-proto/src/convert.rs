@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_types::amqp::{NATIVE_FACTS, Scalar, fact};
+use ferrymq_types::amqp::{DEAD_LETTER_FACTS, Scalar};
 use ferrymq_types::{
     AccountingToken, ApplicationType, CorrelationId, DeadLetter, FailureRecord, MessageDescriptor,
     MessageId, MessageType, Persistence, Priority, QueueName, ReasonCode, ReportOptions, Timestamp,
@@ -42,12 +42,7 @@ impl ContextFields {
             Self::None => return Ok(of),
             Self::Identity | Self::All => {
                 of.user_identifier = name(core::mem::take(&mut d.user_identifier), 12)?;
-                of.accounting_token = id(
-                    &d.accounting_token,
-                    AccountingToken::LENGTH,
-                    AccountingToken::from_slice,
-                )?
-                .unwrap_or_default();
+                of.accounting_token = AccountingToken::new(id_bytes(&d.accounting_token)?);
                 of.application_identity_data =
                     text(core::mem::take(&mut d.application_identity_data), 32)?;
             }
@@ -78,6 +73,11 @@ pub fn id<T>(
         return Err(ReasonCode::MD_ERROR);
     }
     make(bytes).map(Some).ok_or(ReasonCode::MD_ERROR)
+}
+
+/// As [`id`]; none is all zeros.
+fn id_bytes<const N: usize>(bytes: &[u8]) -> Result<[u8; N], ReasonCode> {
+    Ok(id(bytes, N, |bytes| bytes.try_into().ok())?.unwrap_or([0; N]))
 }
 
 fn text(value: String, length_max: usize) -> Result<String, ReasonCode> {
@@ -142,22 +142,11 @@ pub fn put_descriptor(
         encoding: or(d.encoding, defaults.encoding),
         coded_character_set_id: or(d.coded_character_set_id, defaults.coded_character_set_id),
         format: name(d.format, 8)?,
-        message_id: id(&d.message_id, MessageId::LENGTH, MessageId::from_slice)?
-            .unwrap_or_default(),
-        correlation_id: id(
-            &d.correlation_id,
-            CorrelationId::LENGTH,
-            CorrelationId::from_slice,
-        )?
-        .unwrap_or_default(),
+        message_id: MessageId::new(id_bytes(&d.message_id)?),
+        correlation_id: CorrelationId::new(id_bytes(&d.correlation_id)?),
         reply_to_queue: reply_queue(d.reply_to_queue)?,
         reply_to_queue_manager: name(d.reply_to_queue_manager, 48)?,
-        group_id: id(
-            &d.group_id,
-            CorrelationId::LENGTH,
-            CorrelationId::from_slice,
-        )?
-        .unwrap_or_default(),
+        group_id: CorrelationId::new(id_bytes(&d.group_id)?),
         message_sequence_number: or(d.message_sequence_number, 1),
         offset: d.offset,
         message_flags: d.message_flags,
@@ -252,14 +241,14 @@ pub fn descriptor_to_wire(
 /// Adds the facts of a dead letter that have no field, as the properties `mqext.DeadLetter*`.
 pub fn add_facts(dead: &DeadLetter<'_>, properties: &mut Vec<v1::Property>) {
     remove_facts(properties);
-    properties.extend(NATIVE_FACTS.into_iter().filter_map(|name| {
-        let value = match fact(dead, name) {
+    properties.extend(DEAD_LETTER_FACTS.iter().filter_map(|fact| {
+        let value = match (fact.read)(dead) {
             Some(Scalar::String(text)) => v1::property::Value::String(text.to_owned()),
             Some(Scalar::Long(n)) => v1::property::Value::Int64(n),
             _ => return None,
         };
         Some(v1::Property {
-            name: name.to_owned(),
+            name: fact.property.to_owned(),
             value: Some(value),
         })
     }));
@@ -267,7 +256,7 @@ pub fn add_facts(dead: &DeadLetter<'_>, properties: &mut Vec<v1::Property>) {
 
 /// Removes the properties of [`add_facts`], which are never stored.
 pub fn remove_facts(properties: &mut Vec<v1::Property>) {
-    properties.retain(|it| !NATIVE_FACTS.contains(&it.name.as_str()));
+    properties.retain(|it| DEAD_LETTER_FACTS.iter().all(|row| row.property != it.name));
 }
 
 /// An id of zeros is empty.

@@ -3,15 +3,16 @@
 
 use bytes::Bytes;
 use prost::Message as _;
+use prost::encoding::encode_varint;
 
 use ferrymq_types::{
     ApplicationType, BodyId, MessageDescriptor, MessageRow, MessageType, Persistence, Priority,
-    Properties, QueueManagerName, ReportOptions, Timestamp,
+    Properties, ReportOptions, Timestamp,
 };
 
-use crate::failure::{failure_from_stored, failure_to_stored};
+use crate::field::Field;
 use crate::properties::{properties_from_row, properties_to_row};
-use crate::storage::{FormatError, StoredRow, id, value};
+use crate::storage::{FormatError, StoredRow, value};
 use crate::storage_v1 as pb;
 
 /// Bytes of a row without long names and properties.
@@ -47,7 +48,7 @@ pub(crate) fn put_row(row: &MessageRow, out: &mut Vec<u8>) {
         put_message(5, &property, out);
     }
     if let Some(failure) = &d.failure {
-        put_message(6, &failure_to_stored(failure), out);
+        put_message(6, &Field::<pb::FailureRecord>::store(failure), out);
     }
     put_number(7, u64::from(d.channel_hops), out);
     if let Some(name) = &d.put_queue_manager {
@@ -61,7 +62,7 @@ fn descriptor(d: &MessageDescriptor, out: &mut Vec<u8>) {
     put_number(2, u64::from(d.message_type.get()), out);
     if let Some(expires_at) = d.expires_at {
         put_key(3, VARINT, out);
-        put_varint(expires_at.as_millis(), out);
+        encode_varint(expires_at.as_millis(), out);
     }
     put_number(4, u64::from(d.feedback), out);
     put_number(5, u64::from(d.encoding), out);
@@ -92,17 +93,8 @@ fn descriptor(d: &MessageDescriptor, out: &mut Vec<u8>) {
 }
 
 #[inline]
-fn put_varint(mut value: u64, out: &mut Vec<u8>) {
-    while value > 0x7f {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push((value & 0x7f) as u8);
-}
-
-#[inline]
 pub(crate) fn put_key(field: u64, wire_type: u64, out: &mut Vec<u8>) {
-    put_varint(field << 3 | wire_type, out);
+    encode_varint(field << 3 | wire_type, out);
 }
 
 /// A `uint32`, `uint64` or an enumeration; 0 is not written.
@@ -110,7 +102,7 @@ pub(crate) fn put_key(field: u64, wire_type: u64, out: &mut Vec<u8>) {
 pub(crate) fn put_number(field: u64, value: u64, out: &mut Vec<u8>) {
     if value != 0 {
         put_key(field, VARINT, out);
-        put_varint(value, out);
+        encode_varint(value, out);
     }
 }
 
@@ -125,7 +117,7 @@ fn put_signed(field: u64, value: i32, out: &mut Vec<u8>) {
 pub(crate) fn put_bytes(field: u64, bytes: &[u8], out: &mut Vec<u8>) {
     if !bytes.is_empty() {
         put_key(field, LENGTH_DELIMITED, out);
-        put_varint(bytes.len() as u64, out);
+        encode_varint(bytes.len() as u64, out);
         out.extend_from_slice(bytes);
     }
 }
@@ -170,7 +162,7 @@ fn put_long_length(start: usize, out: &mut Vec<u8>) {
 /// A message in a message.
 pub(crate) fn put_message(field: u64, message: &impl prost::Message, out: &mut Vec<u8>) {
     put_key(field, LENGTH_DELIMITED, out);
-    put_varint(message.encoded_len() as u64, out);
+    encode_varint(message.encoded_len() as u64, out);
     message.encode(out).expect("a Vec grows as needed");
 }
 
@@ -181,13 +173,9 @@ impl TryFrom<pb::MessageRow> for MessageRow {
         let mut descriptor = MessageDescriptor::try_from(stored)?;
         descriptor.properties =
             properties_from_row(row.properties).map_err(|reason| value("properties", reason))?;
-        let failure = row.failure.map(failure_from_stored).transpose()?;
-        descriptor.failure = failure.map(Box::new);
+        descriptor.failure = Field::load(row.failure, "failure")?;
         descriptor.channel_hops = row.channel_hops;
-        descriptor.put_queue_manager = match row.put_queue_manager.as_str() {
-            "" => None,
-            name => Some(QueueManagerName::new(name).map_err(|e| value("put_queue_manager", e))?),
-        };
+        descriptor.put_queue_manager = Field::load(row.put_queue_manager, "put_queue_manager")?;
         Ok(Self {
             descriptor,
             // A copy: a slice would keep the whole record in memory.
@@ -222,19 +210,19 @@ impl TryFrom<pb::StoredDescriptor> for MessageDescriptor {
                 .and_then(Priority::new)
                 .ok_or_else(|| value("priority", d.priority))?,
             persistence,
-            message_id: id("message_id", &d.message_id)?,
-            correlation_id: id("correlation_id", &d.correlation_id)?,
+            message_id: Field::load(d.message_id, "message_id")?,
+            correlation_id: Field::load(d.correlation_id, "correlation_id")?,
             reply_to_queue: d.reply_to_queue,
             reply_to_queue_manager: d.reply_to_queue_manager,
             user_identifier: d.user_identifier,
             put_application_name: d.put_application_name,
             put_time: Timestamp::from_millis(d.put_time),
-            group_id: id("group_id", &d.group_id)?,
+            group_id: Field::load(d.group_id, "group_id")?,
             message_sequence_number: d.message_sequence_number,
             offset: d.offset,
             message_flags: d.message_flags,
             original_length: d.original_length,
-            accounting_token: id("accounting_token", &d.accounting_token)?,
+            accounting_token: Field::load(d.accounting_token, "accounting_token")?,
             application_identity_data: d.application_identity_data,
             put_application_type: ApplicationType::new(d.put_application_type),
             application_origin_data: d.application_origin_data,

@@ -132,6 +132,19 @@ impl Command {
         }
     }
 
+    /// Takes the place of an entry that is yet to be read. No real command is empty.
+    pub(crate) fn unread() -> Self {
+        Self {
+            header: Header::default(),
+            bytes: Bytes::new(),
+            payload_start: 0,
+        }
+    }
+
+    pub(crate) fn is_unread(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
     pub(crate) fn decode(bytes: Bytes) -> Result<Self, FormatError> {
         let mut payload = &bytes[..];
         let header = Header::decode_length_delimited(&mut payload)?;

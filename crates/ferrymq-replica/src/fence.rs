@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use ferrymq_types::{Epoch, Position};
 
-use crate::Command;
+use crate::command::Command;
 
 /// The state that applied commands have produced, apart from rows. It is the same on all replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

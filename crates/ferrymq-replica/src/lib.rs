@@ -10,6 +10,7 @@ mod fence;
 mod group;
 mod platform;
 mod storage;
+mod transport;
 mod types;
 
 pub use command::Command;
@@ -17,9 +18,10 @@ pub use fence::{AppliedState, Fence, Verdict};
 pub use group::{
     CopyStatus, ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, Ended, Event, GroupStatus, Leadership,
     MemberStatus, PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer,
-    Replicas, Role, Start, Survey, Transport, next_beat,
+    Replicas, Role, Start, Survey, next_beat,
 };
 pub use storage::sim;
 pub use storage::{
     ReplicaOptions, ReplicaReader, ReplicaStore, StoreHealth, StoreKind, StoredReplica, inspect,
 };
+pub use transport::{Connecting, Transport};

@@ -12,13 +12,13 @@ pub(crate) use openraft::impls::TokioRuntime as RaftRuntime;
 pub(crate) use tonic::transport::Channel;
 
 pub(crate) use ferrymq_journal::OsDisk;
+pub(crate) use ferrymq_raft::voter::OsHost;
 pub(crate) use ferrymq_store_rocksdb::{ManagedStore, RocksRows};
 pub(crate) use ferrymq_transport::Activity;
-pub(crate) use ferrymq_voter::OsHost;
 
-use ferrymq_metadata::Connecting;
+use crate::transport::Connecting;
 
-use crate::Transport;
+use crate::transport::Transport;
 
 pub(crate) fn connect(transport: &dyn Transport, node: u64) -> Connecting {
     transport.connect(node)

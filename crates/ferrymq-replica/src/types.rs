@@ -3,19 +3,18 @@
 use std::fmt;
 
 use bytes::Bytes;
-use openraft::Membership;
 use openraft::type_config::alias::SnapshotMetaOf;
 use prost::Message as _;
 
-use ferrymq_metadata::raft;
-pub(crate) use ferrymq_metadata::raft::{
+use ferrymq_proto::storage::FormatError;
+use ferrymq_proto::storage_v1 as pb;
+pub(crate) use ferrymq_raft::{
     LogId, Vote, log_id_from_proto, log_id_to_proto, log_point, stored_membership_to_proto,
     vote_from_proto, vote_to_proto,
 };
-use ferrymq_proto::storage::FormatError;
-use ferrymq_proto::storage_v1 as pb;
 
-use crate::{AppliedState, Command};
+use crate::command::Command;
+use crate::fence::AppliedState;
 
 openraft::declare_raft_types!(
     /// A Raft node id is a replica id.
@@ -25,15 +24,17 @@ openraft::declare_raft_types!(
         NodeId = u64,
         Node = ReplicaNode,
         Term = u64,
-        LeaderId = raft::LeaderId,
+        LeaderId = ferrymq_raft::LeaderId,
         AsyncRuntime = crate::platform::RaftRuntime,
 );
 
-impl raft::Group for TypeConfig {}
+impl ferrymq_raft::Group for TypeConfig {
+    type Member = ReplicaNode;
+}
 
-pub(crate) type Entry = raft::Entry<Command, ReplicaNode>;
-pub(crate) type Members = Membership<u64, ReplicaNode>;
-pub(crate) type StoredMembership = raft::StoredMembership<ReplicaNode>;
+pub(crate) type Entry = ferrymq_raft::Entry<Command, ReplicaNode>;
+pub(crate) type Members = ferrymq_raft::Members<ReplicaNode>;
+pub(crate) type StoredMembership = ferrymq_raft::StoredMembership<ReplicaNode>;
 pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
 
 /// Where a replica runs.
@@ -62,7 +63,7 @@ impl fmt::Display for Reply {
 }
 
 /// A replica's `address` is the id of its node.
-impl raft::Node for ReplicaNode {
+impl ferrymq_raft::Node for ReplicaNode {
     fn to_proto(&self, id: u64) -> pb::RaftNode {
         pb::RaftNode {
             id,
@@ -80,7 +81,7 @@ impl raft::Node for ReplicaNode {
     }
 }
 
-impl raft::Data for Command {
+impl ferrymq_raft::Data for Command {
     fn to_proto(&self) -> Bytes {
         self.bytes().clone()
     }
@@ -94,16 +95,16 @@ pub(crate) fn stored_membership_from_proto(
     stored: pb::RaftStoredMembership,
 ) -> Result<StoredMembership, FormatError> {
     match stored.log_id {
-        Some(_) => raft::stored_membership_from_proto(stored),
+        Some(_) => ferrymq_raft::stored_membership_from_proto(stored),
         None => Ok(StoredMembership::default()),
     }
 }
 
 /// Encodes an entry for the journal and the network. The bytes of a command come last.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
-    raft::entry_to_proto(entry).encode_to_vec().into()
+    ferrymq_raft::entry_to_proto(entry).encode_to_vec().into()
 }
 
 pub(crate) fn decode_entry(bytes: Bytes) -> Result<Entry, FormatError> {
-    raft::entry_from_proto(pb::RaftEntry::decode(bytes)?)
+    ferrymq_raft::entry_from_proto(pb::RaftEntry::decode(bytes)?)
 }

@@ -4,9 +4,6 @@ use ferrymq_objects::{Channel, DefaultInputUse, ObjectKind, Queue, QueueManager}
 use ferrymq_types::{ChannelName, QueueName};
 
 fn automatic_model(channel: &Channel) -> Option<QueueName> {
-    let Channel::ServerConnection(channel) = channel else {
-        return None;
-    };
     QueueName::new(channel.amqp()?.automatic_model?).ok()
 }
 
@@ -17,7 +14,7 @@ pub fn exclusive_model_problem(
     kind: ObjectKind,
     name: &str,
 ) -> Option<String> {
-    let model = if kind == ObjectKind::ServerConnectionChannel {
+    let model = if kind == ObjectKind::AmqpChannel {
         automatic_model(qmgr.channels.get(&ChannelName::new(name).ok()?)?)?
     } else {
         let name = QueueName::new(name)

@@ -7,7 +7,7 @@ use ferrymq_mqsc::{Answer, Statement, keywords, parse};
 use ferrymq_objects::{AuthorityChange, OperatorMessage, RuleChange};
 use ferrymq_types::{AttributeValue, QueueName, ReasonCode, mqrccf};
 
-use crate::summary;
+use crate::rehearsal::summary;
 
 /// The id of the answer to a command that the rule refuses.
 const NOT_RUN: &str = "FMQ8317E";

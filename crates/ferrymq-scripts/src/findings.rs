@@ -10,6 +10,8 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
+use crate::automatic_queues::exclusive_model_problem;
+
 /// Something that an administrator should know of a definition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
@@ -64,7 +66,7 @@ pub fn findings(queue_manager: &QueueManager) -> Vec<Finding> {
             && let Some(why) = ferrymq_mqsc::dead_letter_problem(queue_manager, *kind, name)
         {
             found.push(Finding {
-                subject: definition.title(),
+                subject: definition.subject.to_string(),
                 attribute: None,
                 what: FindingKind::LeadsNowhere,
                 why,
@@ -103,7 +105,7 @@ fn no_effect(
     no_effect: NoEffect,
 ) -> Finding {
     Finding {
-        subject: definition.title(),
+        subject: definition.subject.to_string(),
         attribute: attribute.map(|(k, v)| Attribute(k, v).to_string()),
         what: if no_effect.missed {
             FindingKind::Missed
@@ -126,7 +128,7 @@ fn attributes(definition: &Definition, queue_manager: &QueueManager, found: &mut
             found.push(no_effect(definition, Some((keyword, value)), why));
         } else if let Some(why) = missing(&definition.subject, keyword, value, queue_manager) {
             found.push(Finding {
-                subject: definition.title(),
+                subject: definition.subject.to_string(),
                 attribute: Some(Attribute(keyword, value).to_string()),
                 what: FindingKind::LeadsNowhere,
                 why,
@@ -171,7 +173,7 @@ fn missing(
         let fits =
             matches!(queue, Some(Queue::Model(model)) if model.template.definition_type == wanted);
         if fits && keyword == "AUTOQ" {
-            return crate::exclusive_model_problem(queue_manager, ObjectKind::ModelQueue, name);
+            return exclusive_model_problem(queue_manager, ObjectKind::ModelQueue, name);
         }
         return (!fits).then(|| format!("there is no model queue {name} with DEFTYPE({word})"));
     }
@@ -184,47 +186,24 @@ fn missing(
         Subject::Object { kind, .. } => kind.attribute(keyword),
         Subject::ChannelRule { .. } | Subject::Authority { .. } => return None,
     };
-    match spec.ok()?.form {
-        AttributeForm::ProcessName => {
-            let name = ProcessName::new(name).ok()?;
-            let there = queue_manager.processes.contains_key(&name);
-            (!there).then(|| format!("there is no process {name}"))
+    let form = spec.ok()?.form;
+    if form == AttributeForm::ProcessName {
+        let name = ProcessName::new(name).ok()?;
+        let there = queue_manager.processes.contains_key(&name);
+        return (!there).then(|| format!("there is no process {name}"));
+    }
+    // These may name the queue of another queue manager, or one that is made when it is needed.
+    let may_be_missing = matches!(keyword, "RNAME" | "DEST" | "DLQNAME" | "EXPNAME" | "FWDQ");
+    if form != AttributeForm::QueueName || may_be_missing {
+        return None;
+    }
+    let name = QueueName::new(name).ok()?;
+    let transmits = matches!(keyword, "XMITQ" | "DEFXMITQ");
+    match queue_manager.queues.get(&name) {
+        None => Some(format!("there is no queue {name}")),
+        Some(Queue::Local(q)) if transmits && q.usage != Usage::Transmission => {
+            Some(format!("queue {name} is not a transmission queue"))
         }
-        // The queue of another queue manager, and queues that are made when they are needed.
-        AttributeForm::QueueName if matches!(keyword, "RNAME" | "DLQNAME" | "EXPNAME" | "FWDQ") => {
-            None
-        }
-        // Perhaps at another queue manager.
-        AttributeForm::QueueName if keyword == "DEST" => None,
-        AttributeForm::QueueName => {
-            let name = QueueName::new(name).ok()?;
-            let transmits = matches!(keyword, "XMITQ" | "DEFXMITQ");
-            match queue_manager.queues.get(&name) {
-                None => Some(format!("there is no queue {name}")),
-                Some(Queue::Local(q)) if transmits && q.usage != Usage::Transmission => {
-                    Some(format!("queue {name} is not a transmission queue"))
-                }
-                Some(Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
-                    None
-                }
-            }
-        }
-        AttributeForm::Number { .. }
-        | AttributeForm::NumberOr { .. }
-        | AttributeForm::NumberOrWords { .. }
-        | AttributeForm::Thousandths { .. }
-        | AttributeForm::NamePart
-        | AttributeForm::Text { .. }
-        | AttributeForm::Code(_)
-        | AttributeForm::Selector
-        | AttributeForm::List { .. }
-        | AttributeForm::Words(_)
-        | AttributeForm::WordList(_)
-        | AttributeForm::Secret
-        | AttributeForm::Flag
-        | AttributeForm::QueueManagerName
-        | AttributeForm::ObjectName
-        | AttributeForm::ApplicationType
-        | AttributeForm::ConnectionName => None,
+        Some(_) => None,
     }
 }

@@ -2,6 +2,7 @@
 
 use ferrymq_mqsc::{Statement, consequence, remedy, skipped_template};
 use ferrymq_objects::NoEffect;
+use ferrymq_objects::word_enum;
 use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::authentication::authentication_warning;
@@ -21,26 +22,7 @@ pub enum Verdict {
     Wrong,
 }
 
-impl Verdict {
-    /// Every verdict.
-    pub const ALL: [Self; 4] = [
-        Self::Accepted,
-        Self::Ignored,
-        Self::Unsupported,
-        Self::Wrong,
-    ];
-
-    /// Its word.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Accepted => "accepted",
-            Self::Ignored => "ignored",
-            Self::Unsupported => "unsupported",
-            Self::Wrong => "wrong",
-        }
-    }
-}
+word_enum!(pub Verdict: "accepted" = Accepted, "ignored" = Ignored, "unsupported" = Unsupported, "wrong" = Wrong);
 
 /// A command with what would become of it.
 #[derive(Debug, Clone, PartialEq, Eq)]

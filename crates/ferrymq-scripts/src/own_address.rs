@@ -41,14 +41,7 @@ pub fn fill_own_address(
         && name != KIND.default_object()
         && let Some(address) = address(name)
     {
-        let address = AttributeValue::text(&address);
-        let others = attributes
-            .iter()
-            .filter(|(keyword, _)| *keyword != "CONNAME");
-        let all = others.chain([("CONNAME", &address)]);
-        *attributes = all
-            .map(|(keyword, value)| (keyword.to_owned(), value.clone()))
-            .collect();
+        attributes.put("CONNAME", Some(AttributeValue::text(&address)));
     }
 }
 

@@ -9,13 +9,13 @@ use ferrymq_mqsc::{
     with_omitted_defaults, words,
 };
 use ferrymq_objects::{
-    AmqpChannel, AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject,
-    ChannelRuleType, CommandError, DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange,
-    UNICLUS,
+    AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
+    CommandError, DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange, UNICLUS,
 };
 use ferrymq_types::QueueName;
 
 use crate::rehearsal::{Rehearsal, ScriptCommand};
+
 pub use order::protecting_records;
 
 /// A change of one definition.
@@ -43,8 +43,7 @@ pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
         .into_iter()
         .chain(exported_keywords(&after));
     let keywords: BTreeSet<String> = keywords.map(str::to_owned).collect();
-    // An AMQP channel has the subject of a server connection, but neither can be altered into the other.
-    let identity = |d: &Definition| (key(&d.subject), AmqpChannel::is_named_in(&d.attributes));
+    let identity = |d: &Definition| key(&d.subject);
     let wanted: BTreeSet<_> = after.iter().map(identity).collect();
     let removed = before.iter().rev();
     let removed = removed.filter(|d| !wanted.contains(&identity(d)));
@@ -54,8 +53,7 @@ pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
     for mut to in after {
         match before.remove(&identity(&to)) {
             None => {
-                let named = to.attributes.iter().filter(|(k, _)| keywords.contains(*k));
-                to.attributes = named.map(|(k, v)| (k.to_owned(), v.clone())).collect();
+                to.attributes.retain(|k, _| keywords.contains(k));
                 changes.push(Change::Add(to));
             }
             Some(from) => {
@@ -225,7 +223,7 @@ impl Change {
     /// What an operator reads: the definition, and of one that changes each attribute with its old and its new value.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("{} {}", self.sign(), self.definition().title())];
+        let mut lines = vec![format!("{} {}", self.sign(), self.definition().subject)];
         match self {
             Self::Add(_) | Self::Remove(_) => {
                 let Subject::ChannelRule { partner, .. } = &self.definition().subject else {
@@ -265,10 +263,7 @@ impl Change {
             (Subject::QueueManager, Self::Alter { from, to }) => {
                 let mut attributes = differing(from, to);
                 if self.leaves_uniform_cluster() {
-                    let others = attributes.iter().map(|(k, v)| (k, v.clone()));
-                    attributes = others
-                        .chain([(UNICLUS, AttributeValue::text(""))])
-                        .collect();
+                    attributes.put(UNICLUS, Some(AttributeValue::text("")));
                 }
                 vec![Statement::AlterQueueManager {
                     attributes,
@@ -359,11 +354,11 @@ fn object(kind: ObjectKind, name: &str, change: &Change) -> Statement {
         }
         Change::Alter { from, to } => {
             let mut attributes = differing(from, to);
-            if let Some((keyword, value)) = required_type(kind, to) {
-                let with_type = attributes.iter().map(|(k, v)| (k.to_owned(), v.clone()));
-                attributes = with_type
-                    .chain([(keyword.to_owned(), value.clone())])
-                    .collect();
+            // The command is not understood without it.
+            if let ObjectKind::Kept(kept) = kind
+                && let Some(spec) = kept.type_attribute().filter(|_| kept.requires_type())
+            {
+                attributes.put(spec.keyword, to.attributes.get(spec.keyword).cloned());
             }
             Statement::Alter {
                 kind,
@@ -385,13 +380,4 @@ fn object(kind: ObjectKind, name: &str, change: &Change) -> Statement {
             keep_authorities: AuthorityObject::of_class(kind.class()).is_some(),
         },
     }
-}
-
-/// The attribute without which the command is not understood.
-fn required_type(kind: ObjectKind, of: &Definition) -> Option<(&'static str, &AttributeValue)> {
-    let ObjectKind::Kept(kept) = kind else {
-        return Some(("CHLTYPE", of.attributes.get("CHLTYPE")?));
-    };
-    let spec = kept.type_attribute().filter(|_| kept.requires_type())?;
-    Some((spec.keyword, of.attributes.get(spec.keyword)?))
 }

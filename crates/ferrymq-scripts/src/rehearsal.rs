@@ -254,11 +254,7 @@ impl Rehearsal {
 
     /// Applies a command of an export. What is there may be older than a rule that refuses it now.
     fn restore(&mut self, action: Action) -> Result<Applied, CommandError> {
-        self.definitions.command_version = if action.exceeds_mq_limits() {
-            Command::VERSION_OF_FULL_NAMES
-        } else {
-            Command::VERSION_AT_FIRST
-        };
+        self.definitions.command_version = action.version_of_export();
         self.apply(action)
     }
 

@@ -19,7 +19,7 @@ pub fn risks(queue_manager: &QueueManager) -> Vec<String> {
         for (name, channel) in &queue_manager.channels {
             let is_built_in =
                 channel.is_template() || ferrymq_objects::is_placeholder(name.as_str());
-            if matches!(channel, Channel::ServerConnection(_)) && !is_built_in {
+            if matches!(channel, Channel::ServerConnection(_) | Channel::Amqp(_)) && !is_built_in {
                 risks.push(format!("every client that channel {name} admits can use all queues, including transmission and SYSTEM queues: grant access with SET AUTHREC, then ALTER QMGR AUTHREC(ENABLED)"));
             }
         }
@@ -61,7 +61,7 @@ pub fn refused_publications(queue_manager: &QueueManager, hears_others: bool) ->
             && records.any(|it| it.contains(&Authority::Publish));
         (!may_deliver).then(|| format!(
             "{} dead-letters the publications of cluster topics: give its user {user}, or a group of that user, PUT and SETALL on {PUBLICATIONS} and PUB on the topics",
-            receiver.title()
+            receiver.subject
         ))
     };
     of_kind(ObjectKind::ClusterReceiverChannel)

@@ -1,4 +1,4 @@
-//! Warnings where `PAY.**` decides for `PAY`. It restricts that object, unlike in earlier releases, and does not open it, unlike in IBM MQ.
+//! Warnings where `PAY.**` decides for `PAY`. It restricts that object, and does not open it, unlike in IBM MQ.
 
 use std::collections::BTreeSet;
 
@@ -8,34 +8,21 @@ use ferrymq_objects::{
 };
 use ferrymq_types::QueueName;
 
-use crate::access_text::{access_words, describe, set_record, words};
-use crate::exposure::{abridged, policy_targets};
+use crate::access_text::{access_words, describe};
+use crate::exposure::abridged;
 use crate::routes::leads_to_queue_manager;
 
 /// A record that decides for an object but cannot open it.
-struct ShortMatch<'a> {
-    profile: &'a AuthorityProfile,
-    entity: &'a Entity,
-    name: String,
-    own: &'a BTreeSet<Authority>,
+pub(crate) struct ShortMatch<'a> {
+    pub(crate) profile: &'a AuthorityProfile,
+    pub(crate) entity: &'a Entity,
+    pub(crate) name: String,
+    pub(crate) own: &'a BTreeSet<Authority>,
     /// What the user or group would have without it.
-    wider: BTreeSet<Authority>,
+    pub(crate) wider: BTreeSet<Authority>,
 }
 
 impl ShortMatch<'_> {
-    fn restriction(&self) -> Option<String> {
-        let lost = words(self.wider.difference(self.own))?;
-        let kept = words(self.wider.intersection(self.own));
-        let (profile, name) = (quote(self.profile.as_str()), &self.name);
-        let command = set_record(self.profile, name, self.entity);
-        Some(format!(
-            "unlike in earlier releases, PROFILE({profile}) takes {lost} on {name} from {}; accept that with {command} AUTHADD({}), or restore the access with {command} AUTHADD({})",
-            describe(self.entity),
-            kept.as_deref().unwrap_or("NONE"),
-            words(&self.wider)?,
-        ))
-    }
-
     fn withheld_grant(&self) -> Option<String> {
         let lacking = access_words(self.own.difference(&self.wider))?;
         Some(format!(
@@ -46,14 +33,6 @@ impl ShortMatch<'_> {
             quote(&self.name)
         ))
     }
-}
-
-/// The authorities that release 0.2.0 gave and this one refuses, with both remedies. `others` are queues that the definitions lack.
-#[must_use]
-pub fn lost_access(objects: &QueueManager, others: &[String]) -> Vec<String> {
-    let others = others.iter().cloned().chain(policy_targets(objects));
-    let all = short_matches(objects, &others.collect()).into_iter();
-    all.filter_map(|it| it.restriction()).collect()
 }
 
 /// The access to messages that IBM MQ would give, and FerryMQ refuses.
@@ -73,7 +52,10 @@ pub fn newly_withheld(before: &QueueManager, after: &QueueManager) -> Vec<String
     abridged(new)
 }
 
-fn short_matches<'a>(objects: &'a QueueManager, others: &BTreeSet<String>) -> Vec<ShortMatch<'a>> {
+pub(crate) fn short_matches<'a>(
+    objects: &'a QueueManager,
+    others: &BTreeSet<String>,
+) -> Vec<ShortMatch<'a>> {
     let mut found = Vec::new();
     if !records_decide(objects) {
         return found;

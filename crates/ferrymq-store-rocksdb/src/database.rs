@@ -1,8 +1,8 @@
 //! A RocksDB directory: options, opening, closing and opening again, errors.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use rocksdb::{
@@ -12,6 +12,7 @@ use rocksdb::{
 };
 
 use ferrymq_store::{StoreError, Table};
+use parking_lot::RwLock;
 
 use crate::{codec, file_copy};
 
@@ -201,7 +202,7 @@ impl Database {
         mode: Mode,
         while_closed: impl FnOnce() -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let mut slot = self.db.write().unwrap_or_else(PoisonError::into_inner);
+        let mut slot = self.db.write();
         match &*slot {
             Slot::Closed => return Err(self.failure("open", "it is closed")),
             Slot::Open(db, _) if !wait_for_readers(db) => {
@@ -224,7 +225,7 @@ impl Database {
 
     /// Closes for good and cancels compactions. The directory is unlocked when the last read has ended.
     pub(crate) fn close(&self) {
-        let mut slot = self.db.write().unwrap_or_else(PoisonError::into_inner);
+        let mut slot = self.db.write();
         if let Slot::Open(db, _) = std::mem::replace(&mut *slot, Slot::Closed) {
             db.cancel_all_background_work(false);
         }
@@ -232,14 +233,14 @@ impl Database {
 
     /// `None` if it is not open.
     pub(crate) fn mode(&self) -> Option<Mode> {
-        match &*self.db.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.db.read() {
             Slot::Open(_, mode) => Some(*mode),
             Slot::Empty | Slot::Closed => None,
         }
     }
 
     pub(crate) fn db(&self) -> Result<Arc<DB>, StoreError> {
-        match &*self.db.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.db.read() {
             Slot::Open(db, _) => Ok(Arc::clone(db)),
             Slot::Empty => Err(self.unavailable("reopen")),
             Slot::Closed => Err(self.failure("use", "it is closed")),

@@ -21,7 +21,7 @@ mod summary_files;
 mod verification;
 
 pub use database::{RocksOptions, Visit};
-pub use kv::{Durability, Kv, KvBatch};
+pub use kv::Kv;
 pub use maintenance::RowUsage;
 pub use managed::log_journal_shortage;
 pub use managed::{ManagedStore, UpkeepTask};

@@ -37,9 +37,6 @@ pub const CRASH_POINTS: &[&str] = &[
     "store.recovery_end",
 ];
 
-/// The fault points of the journal, in the order in which a message passes them.
-pub const FAULT_POINTS: &[&str] = &["journal.sync", "journal.guard_sync"];
-
 static REGISTERED: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
 
 /// Adds the crash points of another crate to the list. A name that is known is not added again.

@@ -104,6 +104,19 @@ pub enum StoreError {
     },
 }
 
+/// An error and its causes in one line.
+#[must_use]
+pub fn with_cause(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |cause| cause.source()) {
+        let more = cause.to_string();
+        if !text.contains(&more) {
+            text = format!("{text}: {more}");
+        }
+    }
+    text
+}
+
 impl StoreError {
     /// From an error of the operating system: a full disk or quota is told apart.
     #[must_use]
@@ -128,15 +141,6 @@ impl StoreError {
             file: file.to_string(),
             offset,
             what: what.to_string(),
-        }
-    }
-
-    /// The error and its cause in one line.
-    #[must_use]
-    pub fn with_cause(&self) -> String {
-        match std::error::Error::source(self) {
-            Some(cause) => format!("{self}: {cause}"),
-            None => self.to_string(),
         }
     }
 

@@ -29,10 +29,10 @@ mod summaries;
 pub use body::{encode_payload, stored_body_bytes};
 pub use checkpoint::{CheckpointDone, CheckpointJob};
 pub use crash_point::{
-    CRASH_POINTS, FAULT_POINTS, crash_point, crash_points, fault_point, register_crash_points,
+    CRASH_POINTS, crash_point, crash_points, fault_point, register_crash_points,
 };
 pub use digests::RowDigests;
-pub use error::{Finding, StoreError};
+pub use error::{Finding, StoreError, with_cause};
 pub use gate::ReplyGate;
 pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions, body_bytes};
 pub use log::{Appended, Guard, LogRead, LogSync, LogUsage, Place, Record, RecordLog, Recovered};

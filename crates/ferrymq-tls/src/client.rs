@@ -134,12 +134,6 @@ impl ClientTls {
         self.trust.scope_now(PeerRole::Server, chain)
     }
 
-    /// Which servers it accepts.
-    #[must_use]
-    pub fn rule(&self) -> &ServerRule {
-        &self.rule
-    }
-
     pub(crate) fn build(
         trust: Arc<Trust>,
         own: Option<Arc<OwnCertificate>>,

@@ -2,12 +2,12 @@
 
 use std::fs::File;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustls::RootCertStore;
 use rustls_pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 
-use crate::certificate::{parse, sha256};
+use crate::certificate::parse;
 use crate::error::TlsError;
 use crate::formats::{self, Contents};
 use crate::password::KeyPassword;
@@ -19,19 +19,11 @@ const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 #[cfg(unix)]
 const KEY_MODE_MAX: u32 = 0o640;
 
-/// Reads a chain of certificates, the owner's first.
+/// Reads a chain of certificates, the owner's first. `password` is that of a PKCS#12 file.
 ///
 /// # Errors
-/// [`TlsError::Read`], or [`TlsError::Content`] if there is none or one of them is damaged.
-pub fn load_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    load_certificates_with_password(path, None)
-}
-
-/// As [`load_certificates`], with the password of a PKCS#12 file.
-///
-/// # Errors
-/// As [`load_certificates`]; also [`TlsError::Content`] for a missing or wrong password.
-pub fn load_certificates_with_password(
+/// [`TlsError::Read`], or [`TlsError::Content`] if there is none, one of them is damaged, or the password is missing or wrong.
+pub fn load_certificates(
     path: &Path,
     password: Option<&KeyPassword>,
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -50,31 +42,16 @@ pub fn load_certificates_with_password(
     Ok(chain)
 }
 
-/// SHA-256 of each certificate in a file.
-///
-/// # Errors
-/// As [`load_certificates`].
-pub fn load_fingerprints(path: &Path) -> Result<Vec<[u8; 32]>, TlsError> {
-    Ok(load_certificates(path)?
-        .iter()
-        .map(|der| sha256(der))
-        .collect())
-}
-
-/// Reads an unencrypted private key (PKCS #8, SEC 1 or PKCS #1).
+/// Reads a private key (PKCS #8, SEC 1 or PKCS #1).
 ///
 /// # Errors
 /// [`TlsError::KeyMode`] if the file's mode is wider than 0640, [`TlsError::Read`], or [`TlsError::Content`] if there is no key
 /// or more than one. No error shows any of the content.
-pub fn load_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-    private_key(path, None)
-}
-
 pub(crate) fn private_key(
     path: &Path,
     password: Option<&KeyPassword>,
 ) -> Result<PrivateKeyDer<'static>, TlsError> {
-    let file = open(path)?;
+    let file = File::open(path).map_err(unreadable(path))?;
     let bytes = read_open(path, &file)?;
     let key = match formats::decode(&bytes, password)
         .map(|contents| contents.keys)
@@ -97,10 +74,7 @@ pub(crate) fn private_key(
 #[cfg(unix)]
 fn refuse_wide_mode(path: &Path, file: &File) -> Result<(), TlsError> {
     use std::os::unix::fs::PermissionsExt;
-    let metadata = file.metadata().map_err(|source| TlsError::Read {
-        path: path.to_owned(),
-        source,
-    })?;
+    let metadata = file.metadata().map_err(unreadable(path))?;
     let mode = metadata.permissions().mode() & 0o7777;
     if mode & !KEY_MODE_MAX != 0 {
         return Err(TlsError::KeyMode {
@@ -116,15 +90,7 @@ fn refuse_wide_mode(_path: &Path, _file: &File) -> Result<(), TlsError> {
     Ok(())
 }
 
-/// Reads the certificates of the authorities that are trusted.
-///
-/// # Errors
-/// [`TlsError::Read`], or [`TlsError::Content`] if there is none, or one of them is damaged or not an authority's: any other
-/// certificate in the bundle would make its owner an authority.
-pub fn load_authorities(path: &Path) -> Result<RootCertStore, TlsError> {
-    root_store(path, &load_certificates(path)?)
-}
-
+/// Refuses a certificate that is not an authority's: it would make its owner an authority.
 pub(crate) fn root_store(
     path: &Path,
     certificates: &[CertificateDer<'static>],
@@ -148,24 +114,14 @@ pub(crate) fn root_store(
     Ok(roots)
 }
 
-/// Reads revocation lists, in the order of the files.
-///
-/// # Errors
-/// [`TlsError::Read`], or [`TlsError::Content`] for a file without a list or with a damaged one: a missing list never means that
-/// nothing is revoked.
-pub fn load_revocation_lists(
-    paths: &[PathBuf],
+/// Refuses a file without a list: a missing list never means that nothing is revoked.
+pub(crate) fn load_revocation_lists(
+    path: &Path,
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, TlsError> {
-    let mut lists = Vec::new();
-    for path in paths {
-        let found = contents(path, None)?.lists;
-        if found.is_empty() {
-            return Err(TlsError::content(
-                path,
-                "no revocation list in it; expected PEM (BEGIN X509 CRL) or DER",
-            ));
-        }
-        lists.extend(found);
+    let lists = contents(path, None)?.lists;
+    if lists.is_empty() {
+        let problem = "no revocation list in it; expected PEM (BEGIN X509 CRL) or DER";
+        return Err(TlsError::content(path, problem));
     }
     Ok(lists)
 }
@@ -175,18 +131,14 @@ pub(crate) fn contents(path: &Path, password: Option<&KeyPassword>) -> Result<Co
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    read_open(path, &open(path)?)
+    read_open(path, &File::open(path).map_err(unreadable(path))?)
 }
 
 fn read_open(path: &Path, file: &File) -> Result<Vec<u8>, TlsError> {
-    let failed = |source| TlsError::Read {
-        path: path.to_owned(),
-        source,
-    };
     let mut bytes = Vec::new();
     file.take(FILE_BYTES_MAX + 1)
         .read_to_end(&mut bytes)
-        .map_err(failed)?;
+        .map_err(unreadable(path))?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(TlsError::content(
             path,
@@ -196,9 +148,7 @@ fn read_open(path: &Path, file: &File) -> Result<Vec<u8>, TlsError> {
     Ok(bytes)
 }
 
-fn open(path: &Path) -> Result<File, TlsError> {
-    File::open(path).map_err(|source| TlsError::Read {
-        path: path.to_owned(),
-        source,
-    })
+fn unreadable(path: &Path) -> impl FnOnce(std::io::Error) -> TlsError {
+    let path = path.to_owned();
+    |source| TlsError::Read { path, source }
 }

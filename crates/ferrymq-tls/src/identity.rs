@@ -132,16 +132,8 @@ impl TlsIdentity {
     /// Loads the files. See [`problems`](Self::problems) for files that load but cannot work.
     ///
     /// # Errors
-    /// [`TlsError`] names the file and says what to do; its [`reason`](TlsError::reason) is 2381 or 2393.
-    pub fn load(files: &TlsFiles, verification: ClientVerification) -> Result<Self, TlsError> {
-        Self::load_with_options(files.clone(), TlsOptions::default(), verification)
-    }
-
-    /// As [`load`](Self::load), with a key password and labelled certificates.
-    ///
-    /// # Errors
-    /// As [`load`](Self::load).
-    pub fn load_with_options(
+    /// [`TlsError`] names the file and says what to do.
+    pub fn load(
         files: TlsFiles,
         options: TlsOptions,
         verification: ClientVerification,
@@ -154,12 +146,6 @@ impl TlsIdentity {
         let own = source.load_own()?;
         let trust = source.load_trust(&own)?;
         Ok(Self { source, own, trust })
-    }
-
-    /// For a listener.
-    #[must_use]
-    pub fn server_config(&self) -> Arc<ServerConfig> {
-        self.build_server(&self.own.default, &HandshakeOptions::default())
     }
 
     /// The configuration for one accepted connection, and the label of the certificate that it presents.
@@ -186,7 +172,11 @@ impl TlsIdentity {
         (self.build_server(own, &options), label)
     }
 
-    fn build_server(&self, own: &OwnCertificate, options: &HandshakeOptions) -> Arc<ServerConfig> {
+    pub(crate) fn build_server(
+        &self,
+        own: &OwnCertificate,
+        options: &HandshakeOptions,
+    ) -> Arc<ServerConfig> {
         let verifier = ClientVerifier {
             trust: Arc::clone(&self.trust),
             mandatory: options.require_certificate
@@ -215,18 +205,10 @@ impl TlsIdentity {
         self.build_client(None, rule, None)
     }
 
-    /// As [`client`](Self::client), with a labelled certificate.
-    ///
-    /// # Errors
-    /// [`TlsError::Request`] if no certificate has this label.
-    pub fn client_with_label(&self, label: &str, rule: ServerRule) -> Result<ClientTls, TlsError> {
-        self.build_client(Some(label), rule, None)
-    }
-
     /// For a connection to a server whose authority must be trusted for `purpose`. Without a label it presents the default certificate.
     ///
     /// # Errors
-    /// As [`client_with_label`](Self::client_with_label).
+    /// [`TlsError::Request`] if no certificate has this label.
     pub fn client_for(
         &self,
         purpose: Purpose,

@@ -30,16 +30,13 @@ pub use client::{ClientFiles, ClientTls, ServerRule};
 pub use error::TlsError;
 pub use ferrymq_authority::PeerPattern;
 pub use ferrymq_types::{CipherSpec, CipherSpecError};
-pub use files::{
-    load_authorities, load_certificates, load_certificates_with_password, load_fingerprints,
-    load_private_key, load_revocation_lists,
-};
+pub use files::load_certificates;
 pub use identity::{ClientVerification, HandshakeOptions, TlsFiles, TlsIdentity, TlsOptions};
 pub use inspect::{CertificateDetails, Inspection, inspect};
 pub use own_certificate::KeyFiles;
 pub use password::KeyPassword;
 pub use problems::{ProblemKind, TlsProblem};
-pub use protocol::ChannelHint;
+pub use protocol::{ChannelHint, provider};
 pub use reloader::TlsReloader;
 pub use revocation::RevocationList;
 pub use scope::{Purpose, TrustScope};

@@ -29,16 +29,6 @@ pub struct KeyFiles {
 }
 
 impl KeyFiles {
-    /// Names the files.
-    #[must_use]
-    pub fn new(certificate: PathBuf, key: PathBuf, password_file: Option<PathBuf>) -> Self {
-        Self {
-            certificate,
-            key,
-            password_file,
-        }
-    }
-
     pub(crate) fn load(&self) -> Result<Arc<OwnCertificate>, TlsError> {
         let password = self
             .password_file
@@ -75,7 +65,7 @@ impl OwnCertificate {
         key_path: &Path,
         password: Option<&KeyPassword>,
     ) -> Result<Arc<Self>, TlsError> {
-        let mut chain = files::load_certificates_with_password(path, password)?;
+        let mut chain = files::load_certificates(path, password)?;
         let key = files::private_key(key_path, password)?;
         let key = provider(None).key_provider.load_private_key(key).map_err(|_| {
             TlsError::unusable(key_path, "the private key is damaged or of an unsupported type; supported are RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, and Ed25519")

@@ -16,7 +16,9 @@ pub(crate) static VERSIONS: &[&SupportedProtocolVersion] =
     &[&rustls::version::TLS13, &rustls::version::TLS12];
 
 /// ring with the suites that `spec` allows. All of its suites have forward secrecy and authenticated encryption.
-pub(crate) fn provider(spec: Option<CipherSpec>) -> Arc<CryptoProvider> {
+#[must_use]
+pub fn provider(spec: Option<CipherSpec>) -> Arc<CryptoProvider> {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let mut provider = ring::default_provider();
     if let Some(spec) = spec {
         provider

@@ -1,12 +1,13 @@
 //! Replaces a running node's TLS files, unless the new ones would lock peers out.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 
 use crate::error::TlsError;
-use crate::identity::{ClientVerification, Source, TlsFiles, TlsIdentity};
+use crate::identity::{ClientVerification, Source, TlsFiles, TlsIdentity, TlsOptions};
 use crate::own_certificate::OwnCertificates;
 use crate::problems::ProblemKind;
 use crate::trust::Trust;
@@ -36,7 +37,7 @@ impl TlsReloader {
     /// # Errors
     /// As [`TlsIdentity::load`].
     pub fn load(files: TlsFiles, verification: ClientVerification) -> Result<Self, TlsError> {
-        TlsIdentity::load(&files, verification).map(Self::from)
+        TlsIdentity::load(files, TlsOptions::default(), verification).map(Self::from)
     }
 
     /// What new connections use.
@@ -77,10 +78,7 @@ impl TlsReloader {
     /// As [`TlsIdentity::load`], or [`TlsError::Unusable`] for a [problem](TlsIdentity::problems) that the files in force do not have.
     /// The previous files of that group stay in force.
     pub fn reload(&self) -> Result<(), TlsError> {
-        let _reloading = self
-            .reloading
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let _reloading = self.reloading.lock();
         let old = self.current();
         let own = self.source.load_own();
         let trust = self.source.load_trust(own.as_ref().unwrap_or(&old.own));

@@ -124,7 +124,7 @@ pub(crate) fn load(
 ) -> Result<Vec<RevocationList>, TlsError> {
     let mut all = Vec::new();
     for path in paths {
-        for der in files::load_revocation_lists(std::slice::from_ref(path))? {
+        for der in files::load_revocation_lists(path)? {
             let list = parse_list(path, &der)?;
             let issuer_key = check_supported(&list).and_then(|()| issuer_key(&list, known));
             all.push(RevocationList {

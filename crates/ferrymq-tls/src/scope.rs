@@ -126,7 +126,7 @@ impl Scopes {
             all.entry(certificate);
         }
         for (path, scope) in scoped {
-            let found = files::load_certificates_with_password(path, password)?;
+            let found = files::load_certificates(path, password)?;
             files::root_store(path, &found)?;
             for certificate in found {
                 if let Some(entry) = all.entry(&certificate) {

@@ -89,7 +89,7 @@ impl Trust {
         policy: RevocationPolicy,
         own_chain: &[CertificateDer<'static>],
     ) -> Result<Arc<Self>, TlsError> {
-        let mut certificates = files::load_certificates_with_password(path, password)?;
+        let mut certificates = files::load_certificates(path, password)?;
         let scopes = Scopes::load(&mut certificates, scoped, password)?;
         let roots = Arc::new(files::root_store(path, &certificates)?);
         let lists = revocation::load(lists, &[certificates.as_slice(), own_chain].concat())?;

@@ -1,6 +1,5 @@
 //! Verification of the peer's certificate during a handshake.
 
-use std::fmt;
 use std::sync::Arc;
 
 use ferrymq_authority::{PeerMismatch, PeerPattern};
@@ -17,7 +16,8 @@ use crate::scope::Purpose;
 use crate::trust::{PeerRole, Trust};
 
 /// The server is genuine but not the one that was wanted. Found in the source chain of a failed handshake.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the server is {subject}, wanted {pattern}: {mismatch}")]
 pub struct ServerNameMismatch {
     /// The subject of its certificate, as logs print it.
     pub subject: String,
@@ -27,17 +27,9 @@ pub struct ServerNameMismatch {
     pub mismatch: PeerMismatch,
 }
 
-impl fmt::Display for ServerNameMismatch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the server is {}, wanted {}: {}",
-            self.subject, self.pattern, self.mismatch
-        )
-    }
+fn other(cause: impl std::error::Error + Send + Sync + 'static) -> Error {
+    CertificateError::Other(OtherError(Arc::new(cause))).into()
 }
-
-impl std::error::Error for ServerNameMismatch {}
 
 /// The methods that the client and server verifier traits of rustls have in common.
 macro_rules! signature_methods {
@@ -92,8 +84,7 @@ impl ServerCertVerifier for ServerVerifier {
                 .scope(PeerRole::Server, end_entity, intermediates, now)
                 .allows(purpose)
         {
-            let cause = Arc::new(std::io::Error::other(purpose.refusal()));
-            return Err(CertificateError::Other(OtherError(cause)).into());
+            return Err(other(std::io::Error::other(purpose.refusal())));
         }
         if self.check_host {
             verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
@@ -104,13 +95,11 @@ impl ServerCertVerifier for ServerVerifier {
             pattern
                 .matches(&certificate.subject, &certificate.serial)
                 .map_err(|mismatch| {
-                    Error::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(
-                        ServerNameMismatch {
-                            subject: certificate.subject.to_string(),
-                            pattern: pattern.to_string(),
-                            mismatch,
-                        },
-                    ))))
+                    other(ServerNameMismatch {
+                        subject: certificate.subject.to_string(),
+                        pattern: pattern.to_string(),
+                        mismatch,
+                    })
                 })?;
         }
         Ok(ServerCertVerified::assertion())

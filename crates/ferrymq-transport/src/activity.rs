@@ -1,9 +1,10 @@
 //! When a connection last moved data, for timers that must not take a slow transfer for a failure.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout};
 
@@ -27,7 +28,7 @@ impl Activity {
     }
 
     pub(crate) fn record(&self, now: Instant) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = now;
+        *self.0.lock() = now;
     }
 
     /// Follows the connections that `opening` opens, for a caller that gets only their gRPC channel.
@@ -38,7 +39,7 @@ impl Activity {
     /// When data last moved.
     #[must_use]
     pub fn last_progress(&self) -> Instant {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 
     /// Waits for `future` for `limit`, and longer while data moves.

@@ -1,7 +1,9 @@
 //! Conditions that a connection must keep meeting after it was admitted.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 
 type Check = dyn Fn() -> Result<(), String> + Send + Sync;
 
@@ -31,7 +33,7 @@ pub(crate) struct Conditions {
 
 impl Conditions {
     pub(crate) fn add(&self, check: Arc<Check>) -> Condition {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         if entries.len() == entries.capacity() {
             entries.retain(|entry| entry.check.strong_count() > 0);
         }
@@ -44,12 +46,7 @@ impl Conditions {
 
     pub(crate) fn evaluate(&self, round: u64) -> Result<(), String> {
         let mut due = Vec::new();
-        for entry in self
-            .entries
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter_mut()
-        {
+        for entry in self.entries.lock().iter_mut() {
             if entry.evaluated_in.replace(round) != Some(round) {
                 due.extend(entry.check.upgrade());
             }

@@ -8,16 +8,18 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_tls::{ClientTls, PeerCertificate, PeerRole};
+use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::sync::CancellationToken;
@@ -29,9 +31,9 @@ use crate::keepalive::{HYPER_PING_TIMEOUT, Keepalive, Meter, Metered};
 use crate::limits::{
     CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, HEADER_LIST_BYTES_MAX, STREAM_WINDOW_BYTES,
 };
-use crate::peer::{Disconnect, PeerInfo};
+use crate::peer::{Disconnect, PeerInfo, Stream};
 use crate::registry::{ConnectionRegistry, Registration};
-use socket::{ClientIo, Stream};
+use socket::ClientIo;
 
 /// The first byte of an HTTP/2 server: the high byte of the length of its SETTINGS frame.
 const HTTP2_FIRST_BYTE: u8 = 0;
@@ -126,6 +128,9 @@ pub struct Connection {
     first_byte: watch::Receiver<Option<u8>>,
 }
 
+/// Boxed, so that TLS and HTTP/2 are compiled here and not again in each crate that connects.
+type Opening<'a> = BoxFuture<'a, Result<Connection, ConnectError>>;
+
 /// The first error of the socket.
 type Failure = Arc<Mutex<Option<io::Error>>>;
 
@@ -144,13 +149,10 @@ impl Connection {
     ) -> Result<Self, ConnectError> {
         let opening = async {
             let (tcp, address) = dial(target, tls.is_some(), limit).await?;
-            let opened = async {
-                establish(target, tcp, address, tls, heartbeat_timeout, None)
-                    .await?
-                    .greeted()
-                    .await
+            let opened = match establish(target, tcp, address, tls, heartbeat_timeout, None).await {
+                Ok(connection) => connection.greeted().await,
+                Err(error) => Err(error),
             };
-            let opened = Box::pin(opened).await;
             if opened.is_err() && tls.is_none() && speaks_tls(address).await {
                 let text =
                     "this port speaks TLS: use https://, or a cipherSpecification in the CCDT";
@@ -158,12 +160,7 @@ impl Connection {
             }
             opened
         };
-        timeout(limit, opening)
-            .await
-            .map_err(|_| ConnectError::Timeout {
-                target: target.to_string(),
-                after: limit,
-            })?
+        within(limit, target, opening).await
     }
 
     /// As [`open`](Self::open), over a Unix socket. Its [`server`](Self::server) is the loopback address with port 0.
@@ -196,11 +193,7 @@ impl Connection {
                 .greeted()
                 .await
         };
-        let opened = timeout(limit, opening).await;
-        opened.map_err(|_| ConnectError::Timeout {
-            target: name,
-            after: limit,
-        })?
+        within(limit, &name, opening).await
     }
 
     /// As [`connect`]. A TLS connection is listed in `registry` while it is open, and can be closed from there.
@@ -211,45 +204,39 @@ impl Connection {
         target: &Target,
         tls: Option<&ClientTls>,
         limit: Duration,
-        registry: &ConnectionRegistry,
+        registry: Option<&ConnectionRegistry>,
     ) -> Result<Self, ConnectError> {
-        let opening = Box::pin(async {
+        let opening = async {
             let (tcp, address) = dial(target, tls.is_some(), limit).await?;
-            establish(target, tcp, address, tls, None, Some(registry)).await
-        });
-        timeout(limit, opening)
-            .await
-            .map_err(|_| ConnectError::Timeout {
-                target: target.to_string(),
-                after: limit,
-            })?
+            establish(target, tcp, address, tls, None, registry).await
+        };
+        within(limit, target, opening).await
     }
 
-    async fn over(
+    fn over(
         stream: Box<Keepalive<Box<dyn Stream>>>,
         registered: Option<(Disconnect, Registration)>,
         name: &str,
         server: ServerInfo,
-    ) -> Result<Self, ConnectError> {
-        let failure = Failure::default();
-        let (activity, ping_interval) = (stream.activity(), stream.ping_interval());
-        let (io, first_byte) = ClientIo::new(stream, registered, Arc::clone(&failure));
-        let channel = speak_grpc(&server.target, io, ping_interval)
-            .await
-            .map_err(|error| {
-                let cause = failure
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .take();
-                ConnectError::from_io(name, cause.unwrap_or(error), false)
-            })?;
-        Ok(Self {
-            channel,
-            server: Arc::new(server),
-            name: name.into(),
-            failure,
-            activity,
-            first_byte,
+    ) -> Opening<'_> {
+        Box::pin(async move {
+            let failure = Failure::default();
+            let (activity, ping_interval) = (stream.activity(), stream.ping_interval());
+            let (io, first_byte) = ClientIo::new(stream, registered, Arc::clone(&failure));
+            let channel = speak_grpc(&server.target, io, ping_interval)
+                .await
+                .map_err(|error| {
+                    let cause = failure.lock().take();
+                    ConnectError::from_io(name, cause.unwrap_or(error), false)
+                })?;
+            Ok(Self {
+                channel,
+                server: Arc::new(server),
+                name: name.into(),
+                failure,
+                activity,
+                first_byte,
+            })
         })
     }
 
@@ -302,11 +289,7 @@ impl Connection {
     /// Why the connection was lost, given once, if the socket or TLS said so. tonic's own errors hold no more than a text of it.
     #[must_use]
     pub fn failure(&self) -> Option<ConnectError> {
-        let error = self
-            .failure
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take()?;
+        let error = self.failure.lock().take()?;
         Some(ConnectError::from_io(&self.name, error, false))
     }
 }
@@ -329,17 +312,9 @@ pub async fn connect(
         let left = end.saturating_duration_since(Instant::now());
         let shares = u32::try_from(targets.len() - index).unwrap_or(u32::MAX);
         let share = left / shares.max(1);
-        let attempt = Box::pin(async {
-            let (tcp, address) = dial(target, tls.is_some(), share).await?;
-            establish(target, tcp, address, tls, None, None).await
-        });
-        let error = match timeout_at(Instant::now() + share, attempt).await {
-            Ok(Ok(connection)) => return Ok(connection),
-            Ok(Err(error)) => error,
-            Err(_) => ConnectError::Timeout {
-                target: target.to_string(),
-                after: share,
-            },
+        let error = match Connection::open_registered(target, tls, share, None).await {
+            Ok(connection) => return Ok(connection),
+            Err(error) => error,
         };
         tracing::debug!(%target, %error, "target not usable");
         if worst.as_ref().is_none_or(|w| error.weight() >= w.weight()) {
@@ -350,6 +325,18 @@ pub async fn connect(
         target: "nothing".to_owned(),
         source: io::Error::new(io::ErrorKind::InvalidInput, "no target was given"),
     }))
+}
+
+async fn within(
+    limit: Duration,
+    target: &impl fmt::Display,
+    opening: impl Future<Output = Result<Connection, ConnectError>>,
+) -> Result<Connection, ConnectError> {
+    let opened = timeout(limit, opening).await;
+    opened.map_err(|_| ConnectError::Timeout {
+        target: target.to_string(),
+        after: limit,
+    })?
 }
 
 fn protocol_error(target: &str, text: &str) -> ConnectError {
@@ -369,55 +356,58 @@ async fn speaks_tls(address: SocketAddr) -> bool {
     matches!(timeout(TLS_PROBE_TIMEOUT, probe).await, Ok(Ok(TLS_ALERT)))
 }
 
-async fn establish(
-    target: &Target,
+fn establish<'a>(
+    target: &'a Target,
     tcp: TcpStream,
     address: SocketAddr,
-    tls: Option<&ClientTls>,
+    tls: Option<&'a ClientTls>,
     heartbeat_timeout: Option<Duration>,
-    registry: Option<&ConnectionRegistry>,
-) -> Result<Connection, ConnectError> {
-    let (mut registered, mut logged_as) = (None, None);
-    let mut server = ServerInfo {
-        target: target.clone(),
-        address,
-        local_address: tcp.local_addr().ok(),
-        certificate: None,
-        cipher_suite: None,
-    };
-    let meter = Arc::<Meter>::default();
-    let tcp = meter.attach(tcp);
-    let stream: Box<dyn Stream> = match tls {
-        None => Box::new(tcp),
-        Some(tls) => {
-            let stream = shake_hands(target, tcp, tls).await?;
-            let session = stream.get_ref().1;
-            server.certificate = session
-                .peer_certificates()
-                .and_then(|chain| chain.first())
-                .and_then(|leaf| PeerCertificate::from_der(leaf).ok())
-                .map(Arc::new);
-            server.cipher_suite = session
-                .negotiated_cipher_suite()
-                .and_then(|suite| suite.suite().as_str());
-            registered = registry.map(|registry| {
-                let mut peer =
-                    PeerInfo::new(address, server.local_address, CancellationToken::new());
-                peer.tls = true;
-                peer.certificate.clone_from(&server.certificate);
-                peer.chain = session.peer_certificates().unwrap_or_default().into();
-                peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
-                logged_as = Some(peer.clone());
-                (
-                    Disconnect::of(&peer),
-                    registry.register(PeerRole::Server, peer),
-                )
-            });
-            Box::new(stream)
-        }
-    };
-    let stream = Box::new(Keepalive::client(stream, meter, heartbeat_timeout).logged_as(logged_as));
-    Connection::over(stream, registered, &target.to_string(), server).await
+    registry: Option<&'a ConnectionRegistry>,
+) -> Opening<'a> {
+    Box::pin(async move {
+        let (mut registered, mut logged_as) = (None, None);
+        let mut server = ServerInfo {
+            target: target.clone(),
+            address,
+            local_address: tcp.local_addr().ok(),
+            certificate: None,
+            cipher_suite: None,
+        };
+        let meter = Arc::<Meter>::default();
+        let tcp = meter.attach(tcp);
+        let stream: Box<dyn Stream> = match tls {
+            None => Box::new(tcp),
+            Some(tls) => {
+                let stream = shake_hands(target, tcp, tls).await?;
+                let session = stream.get_ref().1;
+                server.certificate = session
+                    .peer_certificates()
+                    .and_then(|chain| chain.first())
+                    .and_then(|leaf| PeerCertificate::from_der(leaf).ok())
+                    .map(Arc::new);
+                server.cipher_suite = session
+                    .negotiated_cipher_suite()
+                    .and_then(|suite| suite.suite().as_str());
+                registered = registry.map(|registry| {
+                    let mut peer =
+                        PeerInfo::new(address, server.local_address, CancellationToken::new());
+                    peer.tls = true;
+                    peer.certificate.clone_from(&server.certificate);
+                    peer.chain = session.peer_certificates().unwrap_or_default().into();
+                    peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
+                    logged_as = Some(peer.clone());
+                    (
+                        Disconnect::of(&peer),
+                        registry.register(PeerRole::Server, peer),
+                    )
+                });
+                Box::new(stream)
+            }
+        };
+        let stream =
+            Box::new(Keepalive::client(stream, meter, heartbeat_timeout).logged_as(logged_as));
+        Connection::over(stream, registered, &target.to_string(), server).await
+    })
 }
 
 /// The first address that accepts.

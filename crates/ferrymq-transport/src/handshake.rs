@@ -13,8 +13,6 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use crate::error::{TlsFault, find_tls};
 use crate::listener::{ListenerSecurity, RefusalCause};
-#[cfg(unix)]
-use crate::peer::OsCredentials;
 use crate::peer::{PeerInfo, Stream};
 use crate::socket::Accepted;
 
@@ -77,11 +75,7 @@ impl Handshake {
             #[cfg(unix)]
             Accepted::Unix(stream) => {
                 let peer = stream.peer_cred().map_err(RefusalCause::Io)?;
-                info.os_credentials = Some(OsCredentials {
-                    uid: peer.uid(),
-                    gid: peer.gid(),
-                    pid: peer.pid(),
-                });
+                info.os_user_id = Some(peer.uid());
                 return Ok(Some(Established::new(info.meter.attach(stream), false)));
             }
         };
@@ -123,7 +117,6 @@ impl Handshake {
                     .alpn_protocols
                     .push(AMQP.to_vec());
             }
-            info.sni = hello.server_name().map(Arc::from);
             info.certificate_label = label.map(Arc::from);
             config
         };

@@ -24,8 +24,9 @@ pub use connect::{Connection, ServerInfo, Target, TargetError, connect};
 pub use error::{ConnectError, ListenError, TlsFault};
 pub use limits::*;
 pub use listener::{
-    Listener, ListenerHandle, ListenerSecurity, ListenerStats, Refusal, RefusalCause, StopError,
+    Listener, ListenerHandle, ListenerSecurity, ListenerStats, Refusal, RefusalCause, ServeAmqp,
+    StopError,
 };
-pub use peer::{OsCredentials, PeerInfo, PeerIo};
+pub use peer::{PeerInfo, PeerIo};
 pub use registry::{ConnectionRegistry, OpenConnection};
-pub use request_memory::{MemoryGate, gate_request_memory, limit_request_memory};
+pub use request_memory::{MemoryGate, gate_request_memory};

@@ -81,10 +81,6 @@ pub struct ServerLimits {
     pub handshake_deadline: Duration,
     /// [`PREFACE_DEADLINE`].
     pub preface_deadline: Duration,
-    /// [`CONCURRENT_STREAMS_MAX`].
-    pub concurrent_streams_max: u32,
-    /// [`HEADER_LIST_BYTES_MAX`].
-    pub header_list_bytes_max: u32,
     /// [`STREAM_WINDOW_BYTES`].
     pub stream_window_bytes: u32,
     /// [`CONNECTION_WINDOW_BYTES`].
@@ -104,8 +100,6 @@ impl Default for ServerLimits {
             handshakes_max: HANDSHAKES_MAX,
             handshake_deadline: HANDSHAKE_DEADLINE,
             preface_deadline: PREFACE_DEADLINE,
-            concurrent_streams_max: CONCURRENT_STREAMS_MAX,
-            header_list_bytes_max: HEADER_LIST_BYTES_MAX,
             stream_window_bytes: STREAM_WINDOW_BYTES,
             connection_window_bytes: CONNECTION_WINDOW_BYTES,
             keepalive_interval: SERVER_KEEPALIVE_INTERVAL,
@@ -115,27 +109,20 @@ impl Default for ServerLimits {
     }
 }
 
-/// A tonic server with every limit set that tonic leaves open. TCP options are the listener's, as tonic ignores its own for connections
-/// that it did not accept itself.
+/// A tonic server for a [`Listener`](crate::Listener), with every limit set that tonic leaves open. TCP options are the listener's. So is the
+/// keepalive timeout, because the listener does not take a slow transfer for silence.
 #[must_use]
-pub fn server_builder(limits: &ServerLimits) -> Server {
+pub fn listener_server(limits: &ServerLimits) -> Server {
     Server::builder()
-        .max_concurrent_streams(limits.concurrent_streams_max)
+        .max_concurrent_streams(CONCURRENT_STREAMS_MAX)
         .http2_max_pending_accept_reset_streams(Some(PENDING_ACCEPT_RESET_STREAMS_MAX))
         .http2_max_local_error_reset_streams(Some(LOCAL_ERROR_RESET_STREAMS_MAX))
-        .http2_max_header_list_size(limits.header_list_bytes_max)
+        .http2_max_header_list_size(HEADER_LIST_BYTES_MAX)
         .initial_stream_window_size(limits.stream_window_bytes)
         .initial_connection_window_size(limits.connection_window_bytes)
         .max_frame_size(FRAME_BYTES_MAX)
         .http2_adaptive_window(Some(false))
         .http2_keepalive_interval(Some(limits.keepalive_interval))
-        .http2_keepalive_timeout(Some(limits.keepalive_timeout))
+        .http2_keepalive_timeout(Some(crate::keepalive::HYPER_PING_TIMEOUT))
         .accept_http1(false)
-}
-
-/// As [`server_builder`], for a [`Listener`](crate::Listener) only. It leaves the keepalive timeout to the listener, which does not take
-/// a slow transfer for silence.
-#[must_use]
-pub fn listener_server(limits: &ServerLimits) -> Server {
-    server_builder(limits).http2_keepalive_timeout(Some(crate::keepalive::HYPER_PING_TIMEOUT))
 }

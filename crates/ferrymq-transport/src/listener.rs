@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerRole, TlsReloader};
+use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinError, JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
@@ -47,10 +48,8 @@ pub enum ListenerSecurity {
 pub struct ListenerStats {
     slots: Arc<Slots>,
     accepted: AtomicU64,
-    established: AtomicU64,
     refused_over_limit: AtomicU64,
     handshakes_failed: AtomicU64,
-    accept_errors: AtomicU64,
 }
 
 impl ListenerStats {
@@ -66,12 +65,6 @@ impl ListenerStats {
         self.accepted.load(Ordering::Relaxed)
     }
 
-    /// Connections that the server got, after their handshake.
-    #[must_use]
-    pub fn established(&self) -> u64 {
-        self.established.load(Ordering::Relaxed)
-    }
-
     /// Connections closed because there were too many.
     #[must_use]
     pub fn refused_over_limit(&self) -> u64 {
@@ -82,12 +75,6 @@ impl ListenerStats {
     #[must_use]
     pub fn handshakes_failed(&self) -> u64 {
         self.handshakes_failed.load(Ordering::Relaxed)
-    }
-
-    /// Errors of accept itself, such as too many open files.
-    #[must_use]
-    pub fn accept_errors(&self) -> u64 {
-        self.accept_errors.load(Ordering::Relaxed)
     }
 }
 
@@ -139,11 +126,18 @@ struct Shared {
     refusals: Option<mpsc::Sender<Refusal>>,
     /// Cancelled when all connections must end.
     cut: CancellationToken,
-    /// Whether its peers must speak HTTP.
-    is_http: bool,
-    /// Takes the peers that have chosen AMQP instead.
-    amqp: Option<mpsc::Sender<io::Result<PeerIo>>>,
 }
+
+/// Where connections go after their handshake.
+#[derive(Clone)]
+struct Ready {
+    /// `None` if the listener serves AMQP only.
+    http: Option<mpsc::Sender<io::Result<PeerIo>>>,
+    amqp: mpsc::Sender<PeerIo>,
+}
+
+/// Serves one AMQP connection. It keeps its own deadlines, and should end when its token is cancelled; after the grace period it is dropped.
+pub type ServeAmqp = Box<dyn Fn(PeerIo, CancellationToken) -> BoxFuture<'static, ()> + Send>;
 
 impl fmt::Debug for Listener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -175,7 +169,7 @@ impl Listener {
         Ok(Self::new(socket, local_addr, security, limits))
     }
 
-    /// Binds a Unix socket with these permission bits. Its peers have [`PeerInfo::os_credentials`]. A socket file that nobody listens
+    /// Binds a Unix socket with these permission bits. Its peers have [`PeerInfo::os_user_id`]. A socket file that nobody listens
     /// on is replaced, and the file is removed when the listener ends.
     ///
     /// # Errors
@@ -203,8 +197,6 @@ impl Listener {
             stats: Arc::default(),
             refusals: None,
             cut: CancellationToken::new(),
-            is_http: true,
-            amqp: None,
         };
         Self {
             socket,
@@ -278,123 +270,79 @@ impl Listener {
         Arc::clone(&self.shared.stats)
     }
 
-    /// Serves `router` (made by [`listener_server`](crate::listener_server)) until `shutdown` is cancelled; then refuses new connections, asks the
-    /// peers to finish, and ends what is still open after the grace period. Long streams should watch the same token and end by themselves.
-    ///
-    /// Dropping the future ends accepting and every open connection at once.
-    ///
-    /// # Errors
-    /// What tonic reports.
-    pub async fn serve(
-        self,
-        router: Router,
-        shutdown: CancellationToken,
-    ) -> Result<(), tonic::transport::Error> {
-        self.serve_beside(router, shutdown, async {}).await
+    /// Serves `router`, made by [`listener_server`](crate::listener_server), in a task of its own.
+    #[must_use]
+    pub fn start(self, router: Router) -> ListenerHandle {
+        self.spawn(Some(router), None)
     }
 
-    /// No connection is cut before `streams` has ended too, or the grace period has.
-    async fn serve_beside(
+    /// Serves AMQP, with a task for each connection. Beside a `router`, AMQP clients are known by the ALPN identifier `amqp`, or
+    /// without TLS by their first byte.
+    #[must_use]
+    pub fn start_amqp(mut self, serve: ServeAmqp, router: Option<Router>) -> ListenerHandle {
+        match router {
+            Some(_) => self.shared.handshake.offers_amqp = true,
+            // Stock clients offer no ALPN.
+            None => self = self.with_http1(),
+        }
+        self.spawn(router, Some(serve))
+    }
+
+    fn spawn(self, router: Option<Router>, amqp: Option<ServeAmqp>) -> ListenerHandle {
+        let shutdown = CancellationToken::new();
+        ListenerHandle {
+            local_addr: self.local_addr,
+            stats: self.stats(),
+            shutdown: shutdown.clone(),
+            cut: self.shared.cut.clone(),
+            task: Some(tokio::spawn(self.serve(router, amqp, shutdown))),
+        }
+    }
+
+    /// Serves until `shutdown` is cancelled. Then it refuses new connections, asks the peers to finish, and ends what is still open
+    /// after the grace period. Dropping the future ends every connection at once.
+    async fn serve(
         self,
-        router: Router,
+        router: Option<Router>,
+        amqp: Option<ServeAmqp>,
         shutdown: CancellationToken,
-        streams: impl Future<Output = ()>,
     ) -> Result<(), tonic::transport::Error> {
         let Self { socket, shared, .. } = self;
-        let (ready, incoming) = mpsc::channel(READY_MAX);
-        let cut = shared.cut.clone();
+        let (to_http, for_http) = mpsc::channel(READY_MAX);
+        let (to_amqp, for_amqp) = mpsc::channel(READY_MAX);
+        let ready = Ready {
+            http: router.is_some().then_some(to_http),
+            amqp: to_amqp,
+        };
+        let (cut, grace) = (shared.cut.clone(), shared.limits.shutdown_grace);
         let _cut_at_the_end = cut.clone().drop_guard();
-        let grace = shared.limits.shutdown_grace;
         // Also when tonic ends early, accepting ends with it.
         let stop = shutdown.child_token();
         let accept = accept_loop(socket, Arc::new(shared), ready, stop.clone());
-        let serve = async {
-            let served = router
-                .serve_with_incoming_shutdown(
-                    ReceiverStream::new(incoming),
-                    stop.clone().cancelled_owned(),
-                )
-                .await;
-            stop.cancel();
-            served
+        let http = async {
+            let Some(router) = router else { return Ok(()) };
+            let _stop_at_the_end = stop.clone().drop_guard();
+            let incoming = ReceiverStream::new(for_http);
+            router
+                .serve_with_incoming_shutdown(incoming, stop.cancelled())
+                .await
         };
-        let mut both = Box::pin(async { tokio::join!(accept, serve, streams).1 });
+        let amqp = async {
+            if let Some(serve) = amqp {
+                serve_amqp(for_amqp, serve, shutdown.clone(), grace).await;
+            }
+        };
+        let mut all = Box::pin(async { tokio::join!(accept, http, amqp).1 });
         let end_of_grace = async {
             shutdown.cancelled().await;
             sleep(grace).await;
         };
         tokio::select! {
-            served = &mut both => served,
+            served = &mut all => served,
             () = end_of_grace => {
                 cut.cancel();
-                both.await
+                all.await
             }
-        }
-    }
-
-    /// As [`serve`](Self::serve), in a task of its own.
-    #[must_use]
-    pub fn start(self, router: Router) -> ListenerHandle {
-        self.spawn(|listener, shutdown| listener.serve(router, shutdown))
-    }
-
-    /// As [`start`](Self::start), but AMQP clients go to `serve`, as with [`start_streams`](Self::start_streams). They are known by the
-    /// ALPN identifier `amqp`, or without TLS by their first byte.
-    #[must_use]
-    pub fn start_with_amqp<F>(
-        mut self,
-        router: Router,
-        serve: impl Fn(PeerIo, CancellationToken) -> F + Send + 'static,
-    ) -> ListenerHandle
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let (ready, incoming) = mpsc::channel(READY_MAX);
-        self.shared.amqp = Some(ready);
-        self.shared.handshake.offers_amqp = true;
-        let grace = self.shared.limits.shutdown_grace;
-        self.spawn(move |listener, shutdown| {
-            let streams = serve_streams(incoming, serve, shutdown.clone(), grace);
-            listener.serve_beside(router, shutdown, streams)
-        })
-    }
-
-    /// Serves a protocol other than HTTP, with a task for each connection. `serve` keeps its own deadlines, and should end when
-    /// its token is cancelled; after the grace period it is dropped.
-    #[must_use]
-    pub fn start_streams<F>(
-        mut self,
-        serve: impl Fn(PeerIo, CancellationToken) -> F + Send + 'static,
-    ) -> ListenerHandle
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        self.shared.is_http = false;
-        self.with_http1().spawn(|listener, shutdown| async move {
-            let Self { socket, shared, .. } = listener;
-            let grace = shared.limits.shutdown_grace;
-            let (ready, incoming) = mpsc::channel(READY_MAX);
-            let accept = accept_loop(socket, Arc::new(shared), ready, shutdown.clone());
-            tokio::join!(accept, serve_streams(incoming, serve, shutdown, grace));
-            Ok(())
-        })
-    }
-
-    fn spawn<F>(self, run: impl FnOnce(Self, CancellationToken) -> F) -> ListenerHandle
-    where
-        F: Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
-    {
-        let shutdown = CancellationToken::new();
-        let local_addr = self.local_addr;
-        let stats = self.stats();
-        let cut = self.shared.cut.clone();
-        let task = tokio::spawn(run(self, shutdown.clone()));
-        ListenerHandle {
-            local_addr,
-            stats,
-            shutdown,
-            cut,
-            task: Some(task),
         }
     }
 }
@@ -433,12 +381,6 @@ impl ListenerHandle {
         &self.stats
     }
 
-    /// Cancelled when the listener is told to stop: streams watch it and end.
-    #[must_use]
-    pub fn shutdown_token(&self) -> CancellationToken {
-        self.shutdown.clone()
-    }
-
     /// Refuses new connections, lets open calls finish within the grace period, and waits for the end.
     ///
     /// # Errors
@@ -464,21 +406,19 @@ impl Drop for ListenerHandle {
 }
 
 /// Runs a task for each connection until no more come, and then for the grace period.
-async fn serve_streams<F>(
-    mut incoming: mpsc::Receiver<io::Result<PeerIo>>,
-    serve: impl Fn(PeerIo, CancellationToken) -> F,
+async fn serve_amqp(
+    mut incoming: mpsc::Receiver<PeerIo>,
+    serve: ServeAmqp,
     shutdown: CancellationToken,
     grace: Duration,
-) where
-    F: Future<Output = ()> + Send + 'static,
-{
+) {
     let mut tasks = JoinSet::new();
     loop {
         tokio::select! {
             Some(_) = tasks.join_next() => {}
             next = incoming.recv() => match next {
-                Some(Ok(io)) => drop(tasks.spawn(serve(io, shutdown.child_token()))),
-                Some(Err(_)) | None => break,
+                Some(io) => drop(tasks.spawn(serve(io, shutdown.child_token()))),
+                None => break,
             },
         }
     }
@@ -489,12 +429,7 @@ async fn serve_streams<F>(
 }
 
 /// Accepts until told to stop. No error of accept or of a handshake ends it.
-async fn accept_loop(
-    socket: Socket,
-    shared: Arc<Shared>,
-    ready: mpsc::Sender<io::Result<PeerIo>>,
-    stop: CancellationToken,
-) {
+async fn accept_loop(socket: Socket, shared: Arc<Shared>, ready: Ready, stop: CancellationToken) {
     let mut log = RefusalLog::default();
     let runtime = crate::handshake::runtime();
     let mut handshakes: JoinSet<Result<(), Refusal>> = JoinSet::new();
@@ -538,7 +473,6 @@ async fn accept_loop(
                         order.push_back((address, handshakes.spawn_on(handshake, &runtime)));
                     }
                     Err(error) => {
-                        shared.stats.accept_errors.fetch_add(1, Ordering::Relaxed);
                         log.accept_failed(&error);
                         tokio::select! {
                             () = stop.cancelled() => return,
@@ -557,44 +491,32 @@ async fn establish(
     address: SocketAddr,
     shared: Arc<Shared>,
     slot: Slot,
-    ready: mpsc::Sender<io::Result<PeerIo>>,
+    ready: Ready,
 ) -> Result<(), Refusal> {
     let refused = |cause| Refusal { address, cause };
     let deadline = shared.limits.handshake_deadline;
     let mut info = PeerInfo::new(address, None, shared.cut.child_token());
-    let Established {
-        mut stream,
-        is_amqp,
-    } = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
-        Ok(Ok(Some(established))) => established,
-        Ok(Ok(None)) => return Ok(()),
-        Ok(Err(cause)) => return Err(refused(cause)),
-        Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
-    };
+    let Established { stream, is_amqp } =
+        match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
+            Ok(Ok(Some(established))) => established,
+            Ok(Ok(None)) => return Ok(()),
+            Ok(Err(cause)) => return Err(refused(cause)),
+            Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
+        };
     let registration = shared.registry.register(PeerRole::Client, info.clone());
     let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
-    let is_http = shared.is_http && !is_amqp;
-    if is_http {
-        // A browser that vanishes is not worth a warning.
-        let logged_as = idle_timeout.is_none().then(|| info.clone());
-        stream = Box::new(Keepalive::server(stream, &info, &shared.limits).logged_as(logged_as));
-    }
-    let mut io = PeerIo::new(
-        stream,
-        info,
-        &shared.limits,
-        idle_timeout,
-        slot,
-        registration,
-    );
-    if !is_http {
-        io.remove_http_deadlines();
-    }
-    let ready = shared.amqp.as_ref().filter(|_| is_amqp).unwrap_or(&ready);
-    // The receiver is gone only when the listener stops, and then this connection is too late.
-    if ready.send(Ok(io)).await.is_ok() {
-        shared.stats.established.fetch_add(1, Ordering::Relaxed);
-    }
+    let Some(http) = ready.http.filter(|_| !is_amqp) else {
+        let io = PeerIo::new(stream, info, slot, registration);
+        // The receivers are gone only when the listener stops, and then this connection is too late.
+        drop(ready.amqp.send(io).await);
+        return Ok(());
+    };
+    // A browser that vanishes is not worth a warning.
+    let logged_as = idle_timeout.is_none().then(|| info.clone());
+    let stream = Box::new(Keepalive::server(stream, &info, &shared.limits).logged_as(logged_as));
+    let io = PeerIo::new(stream, info, slot, registration);
+    let io = io.with_http_deadlines(shared.limits.preface_deadline, idle_timeout);
+    drop(http.send(Ok(io)).await);
     Ok(())
 }
 

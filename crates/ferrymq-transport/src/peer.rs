@@ -20,20 +20,9 @@ use tonic::transport::server::Connected;
 use crate::activity::Activity;
 use crate::condition::{Condition, Conditions};
 use crate::keepalive::{DATA_BYTES_MIN, Meter};
-use crate::limits::{PREFACE_BYTES, ServerLimits};
+use crate::limits::PREFACE_BYTES;
 use crate::registry::Registration;
 use crate::slots::Slot;
-
-/// The process at the other end of a Unix socket, as the kernel reports it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OsCredentials {
-    /// Its effective user id.
-    pub uid: u32,
-    /// Its effective group id.
-    pub gid: u32,
-    /// Its process id, if the system tells.
-    pub pid: Option<i32>,
-}
 
 /// Who is at the other end of an accepted connection: `request.extensions().get::<PeerInfo>()`.
 #[derive(Clone)]
@@ -53,12 +42,10 @@ pub struct PeerInfo {
     pub tls: bool,
     /// The name of the cipher suite.
     pub cipher_suite: Option<&'static str>,
-    /// The server name that the client asked for.
-    pub sni: Option<Arc<str>>,
     /// The label of the certificate that this node presented; `None` for its default certificate.
     pub certificate_label: Option<Arc<str>>,
-    /// The peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
-    pub os_credentials: Option<OsCredentials>,
+    /// The effective user id of the peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
+    pub os_user_id: Option<u32>,
     pub(crate) incomplete_bytes: Arc<AtomicUsize>,
     pub(crate) meter: Arc<Meter>,
     activity: Activity,
@@ -83,9 +70,8 @@ impl PeerInfo {
             scope: Arc::default(),
             tls: false,
             cipher_suite: None,
-            sni: None,
             certificate_label: None,
-            os_credentials: None,
+            os_user_id: None,
             incomplete_bytes: Arc::default(),
             meter: Arc::default(),
             activity: Activity::default(),
@@ -169,7 +155,6 @@ impl fmt::Debug for PeerInfo {
             .field("certificate", &self.certificate)
             .field("tls", &self.tls)
             .field("cipher_suite", &self.cipher_suite)
-            .field("sni", &self.sni)
             .finish_non_exhaustive()
     }
 }
@@ -222,8 +207,6 @@ impl PeerIo {
     pub(crate) fn new(
         stream: Box<dyn Stream>,
         info: PeerInfo,
-        limits: &ServerLimits,
-        idle_timeout: Option<Duration>,
         slot: Slot,
         registration: Registration,
     ) -> Self {
@@ -231,15 +214,17 @@ impl PeerIo {
             stream,
             disconnect: Disconnect::of(&info),
             info,
-            preface: Some((PREFACE_BYTES, Box::pin(sleep(limits.preface_deadline)))),
-            idle: idle_timeout.map(|timeout| (timeout, Box::pin(sleep(timeout)))),
+            preface: None,
+            idle: None,
             _slot: slot,
             _registration: registration,
         }
     }
 
-    pub(crate) fn remove_http_deadlines(&mut self) {
-        (self.preface, self.idle) = (None, None);
+    pub(crate) fn with_http_deadlines(mut self, preface: Duration, idle: Option<Duration>) -> Self {
+        self.preface = Some((PREFACE_BYTES, Box::pin(sleep(preface))));
+        self.idle = idle.map(|timeout| (timeout, Box::pin(sleep(timeout))));
+        self
     }
 
     /// Who is at the other end.

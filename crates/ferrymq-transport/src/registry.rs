@@ -1,9 +1,10 @@
 //! The open connections of a node, so that they can be checked again and closed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use ferrymq_tls::PeerRole;
+use parking_lot::Mutex;
 
 use crate::peer::PeerInfo;
 
@@ -49,7 +50,8 @@ impl ConnectionRegistry {
             let (listed, next) = (all.len(), all.last().map_or(0, |it| it.number + 1));
             all.reserve(PAGE);
             all.extend(
-                self.state()
+                self.state
+                    .lock()
                     .open
                     .range(next..)
                     .take(PAGE)
@@ -62,7 +64,7 @@ impl ConnectionRegistry {
     }
 
     pub(crate) fn register(&self, role: PeerRole, peer: PeerInfo) -> Registration {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.last_number += 1;
         let number = state.last_number;
         state
@@ -73,14 +75,10 @@ impl ConnectionRegistry {
             number,
         }
     }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.registry.state().open.remove(&self.number);
+        self.registry.state.lock().open.remove(&self.number);
     }
 }

@@ -36,19 +36,7 @@ pub type MemoryGate = Arc<dyn Fn(usize) -> Result<(), Status> + Send + Sync>;
 /// Fails a request with `refusal` once the incomplete messages of its connection exceed `bytes_max`. Other requests continue.
 ///
 /// A gzip request is decompressed, and the limit applies to both of its forms.
-pub fn limit_request_memory<B>(
-    request: http::Request<B>,
-    bytes_max: usize,
-    refusal: fn(usize) -> Status,
-) -> http::Request<Body>
-where
-    B: http_body::Body<Data = Bytes> + Send + 'static,
-    B::Error: Into<tower::BoxError>,
-{
-    gate_request_memory(request, bytes_max, refusal, None)
-}
-
-/// As [`limit_request_memory`]. While the connection has more than 64 KiB of incomplete messages, `gate` must approve all that arrives.
+/// While the connection has more than 64 KiB of incomplete messages, `gate` must approve all that arrives.
 pub fn gate_request_memory<B>(
     request: http::Request<B>,
     bytes_max: usize,
@@ -212,7 +200,7 @@ mod tests {
     fn prefixes_and_payloads_are_passed_on_separately() {
         let parts = ["\0\0\0\0\x02", "ab", "\0\0\0\0\0", "\0\0\0\0\x01", "c"];
         let request = http::Request::new(parts.concat());
-        let mut body = limit_request_memory(request, 0, |_| Status::aborted("")).into_body();
+        let mut body = gate_request_memory(request, 0, |_| Status::aborted(""), None).into_body();
         let mut cx = Context::from_waker(std::task::Waker::noop());
         for part in parts {
             assert!(!body.is_end_stream());

@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 #[derive(Debug, Default)]
 struct Counts {
@@ -43,7 +45,7 @@ impl Slots {
         per_address_max: usize,
     ) -> Result<Slot, LimitReached> {
         let address = address.to_canonical();
-        let mut counts = self.counts();
+        let mut counts = self.counts.lock();
         if counts.total >= total_max {
             return Err(LimitReached::Total(total_max));
         }
@@ -59,17 +61,13 @@ impl Slots {
     }
 
     pub(crate) fn taken(&self) -> usize {
-        self.counts().total
-    }
-
-    fn counts(&self) -> MutexGuard<'_, Counts> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock().total
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut counts = self.slots.counts();
+        let mut counts = self.slots.counts.lock();
         counts.total -= 1;
         if let Entry::Occupied(mut count) = counts.by_address.entry(self.address) {
             *count.get_mut() -= 1;

@@ -62,7 +62,7 @@ async fn sec_w4_a_peer_that_does_not_begin_http2_is_closed() {
         slow.write_all(start).await.unwrap();
         closed(slow).await;
     }
-    assert!(server.peers.lock().unwrap().is_empty());
+    assert!(server.peers.lock().is_empty());
 }
 
 #[tokio::test]

@@ -74,7 +74,7 @@ async fn sec_p12_a_required_certificate_that_is_missing_refuses() {
         ),
         "{refusal:?}"
     );
-    assert!(server.peers.lock().unwrap().is_empty());
+    assert!(server.peers.lock().is_empty());
 }
 
 #[tokio::test]
@@ -225,7 +225,7 @@ async fn sec_p10_another_authority_expiry_and_a_server_only_usage_refuse() {
         .unwrap_err();
     assert_eq!(error.reason().get(), 2393, "{error:?}");
     // Nobody of them made a call.
-    assert!(server.peers.lock().unwrap().is_empty());
+    assert!(server.peers.lock().is_empty());
 }
 
 #[tokio::test]
@@ -291,7 +291,7 @@ async fn sec_k2_plain_text_on_a_tls_port_and_tls_on_a_plain_port_are_refused() {
         ),
         "{refusal:?}"
     );
-    assert!(server.peers.lock().unwrap().is_empty());
+    assert!(server.peers.lock().is_empty());
 
     let plain = Server::start(
         ferrymq_transport::ListenerSecurity::PlainLoopback,
@@ -300,5 +300,5 @@ async fn sec_k2_plain_text_on_a_tls_port_and_tls_on_a_plain_port_are_refused() {
     let tls = site.client_tls(None, ServerRule::AnyTrusted);
     let error = plain.connect(Some(&tls)).await.unwrap_err();
     assert!(matches!(error, ConnectError::Tls { .. }), "{error:?}");
-    assert!(plain.peers.lock().unwrap().is_empty());
+    assert!(plain.peers.lock().is_empty());
 }

@@ -89,7 +89,6 @@ pub struct CipherSpec {
 
 /// Why a name is not a usable CipherSpec.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CipherSpecError {
     /// IBM MQ has it; FerryMQ never negotiates it.
     #[error(

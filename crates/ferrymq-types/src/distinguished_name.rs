@@ -2,150 +2,86 @@
 
 use core::fmt::{self, Write as _};
 
-/// An attribute type that a peer pattern can name.
-///
-/// Source: IBM MQ, "IBM MQ rules for SSLPEER values".
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DnAttributeType {
-    /// `SERIALNUMBER`: the serial number of the certificate, not an attribute of its subject.
-    SerialNumber,
-    /// `MAIL`, `E`.
-    Mail,
-    /// `UID`, `USERID`.
-    UserId,
-    /// `CN`.
-    CommonName,
-    /// `T`.
-    Title,
-    /// `OU`.
-    OrganizationalUnit,
-    /// `DC`.
-    DomainComponent,
-    /// `O`.
-    Organization,
-    /// `STREET`.
-    Street,
-    /// `L`.
-    Locality,
-    /// `ST`, `SP`, `S`.
-    State,
-    /// `PC`.
-    PostalCode,
-    /// `C`.
-    Country,
-    /// `UNSTRUCTUREDNAME`.
-    UnstructuredName,
-    /// `UNSTRUCTUREDADDRESS`.
-    UnstructuredAddress,
-    /// `DNQ`.
-    DnQualifier,
-    /// Any other, by its object identifier in dotted form.
-    Other(String),
+/// Declares the named types: `Variant, KEYWORDS, OBJECT IDENTIFIERS;`. The first keyword and identifier are the usual ones.
+macro_rules! attribute_types {
+    ($($name:ident, $keyword:literal $(| $synonym:literal)*, $oid:literal $(| $other_oid:literal)*;)*) => {
+        /// An attribute type that a peer pattern can name.
+        ///
+        /// Source: IBM MQ, "IBM MQ rules for SSLPEER values".
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum DnAttributeType {
+            /// `SERIALNUMBER`: the serial number of the certificate, not an attribute of its subject.
+            SerialNumber,
+            $(#[doc = concat!("`", $keyword, "`.")] $name,)*
+            /// Any other, by its object identifier in dotted form.
+            Other(String),
+        }
+
+        impl DnAttributeType {
+            /// The type that a keyword of a peer pattern names, `None` if it names none. Keywords are upper case only.
+            #[must_use]
+            pub fn from_keyword(keyword: &str) -> Option<Self> {
+                match keyword {
+                    "SERIALNUMBER" => Some(Self::SerialNumber),
+                    $($keyword $(| $synonym)* => Some(Self::$name),)*
+                    _ => None,
+                }
+            }
+
+            /// Its keyword in a peer pattern, or the dotted object identifier of a type that has none.
+            #[must_use]
+            pub fn keyword(&self) -> &str {
+                match self {
+                    Self::SerialNumber => "SERIALNUMBER",
+                    $(Self::$name => $keyword,)*
+                    Self::Other(oid) => oid,
+                }
+            }
+
+            /// The type with this object identifier in dotted form.
+            ///
+            /// The `serialNumber` attribute of a subject (2.5.4.5) is an [`Other`](Self::Other): it numbers a person or a device,
+            /// and is not the serial number of the certificate that `SERIALNUMBER` means.
+            #[must_use]
+            pub fn from_oid(oid: &str) -> Self {
+                match oid {
+                    $($oid $(| $other_oid)* => Self::$name,)*
+                    other => Self::Other(other.to_owned()),
+                }
+            }
+
+            /// Its usual object identifier in dotted form, `None` for [`SerialNumber`](Self::SerialNumber), which is no attribute.
+            #[must_use]
+            pub fn oid(&self) -> Option<&str> {
+                match self {
+                    Self::SerialNumber => None,
+                    $(Self::$name => Some($oid),)*
+                    Self::Other(oid) => Some(oid),
+                }
+            }
+        }
+    };
+}
+
+attribute_types! {
+    Mail, "MAIL" | "E", "1.2.840.113549.1.9.1" | "0.9.2342.19200300.100.1.3";
+    UserId, "UID" | "USERID", "0.9.2342.19200300.100.1.1";
+    CommonName, "CN", "2.5.4.3";
+    Title, "T", "2.5.4.12";
+    OrganizationalUnit, "OU", "2.5.4.11";
+    DomainComponent, "DC", "0.9.2342.19200300.100.1.25";
+    Organization, "O", "2.5.4.10";
+    Street, "STREET", "2.5.4.9";
+    Locality, "L", "2.5.4.7";
+    State, "ST" | "SP" | "S", "2.5.4.8";
+    PostalCode, "PC", "2.5.4.17";
+    Country, "C", "2.5.4.6";
+    UnstructuredName, "UNSTRUCTUREDNAME", "1.2.840.113549.1.9.2";
+    UnstructuredAddress, "UNSTRUCTUREDADDRESS", "1.2.840.113549.1.9.8";
+    DnQualifier, "DNQ", "2.5.4.46";
 }
 
 impl DnAttributeType {
-    /// The type that a keyword of a peer pattern names, `None` if it names none. Keywords are upper case only.
-    ///
-    /// Source: IBM MQ, "IBM MQ rules for SSLPEER values".
-    #[must_use]
-    pub fn from_keyword(keyword: &str) -> Option<Self> {
-        Some(match keyword {
-            "SERIALNUMBER" => Self::SerialNumber,
-            "MAIL" | "E" => Self::Mail,
-            "UID" | "USERID" => Self::UserId,
-            "CN" => Self::CommonName,
-            "T" => Self::Title,
-            "OU" => Self::OrganizationalUnit,
-            "DC" => Self::DomainComponent,
-            "O" => Self::Organization,
-            "STREET" => Self::Street,
-            "L" => Self::Locality,
-            "ST" | "SP" | "S" => Self::State,
-            "PC" => Self::PostalCode,
-            "C" => Self::Country,
-            "UNSTRUCTUREDNAME" => Self::UnstructuredName,
-            "UNSTRUCTUREDADDRESS" => Self::UnstructuredAddress,
-            "DNQ" => Self::DnQualifier,
-            _ => return None,
-        })
-    }
-
-    /// Its keyword in a peer pattern, or the dotted object identifier of a type that has none.
-    #[must_use]
-    pub fn keyword(&self) -> &str {
-        match self {
-            Self::SerialNumber => "SERIALNUMBER",
-            Self::Mail => "MAIL",
-            Self::UserId => "UID",
-            Self::CommonName => "CN",
-            Self::Title => "T",
-            Self::OrganizationalUnit => "OU",
-            Self::DomainComponent => "DC",
-            Self::Organization => "O",
-            Self::Street => "STREET",
-            Self::Locality => "L",
-            Self::State => "ST",
-            Self::PostalCode => "PC",
-            Self::Country => "C",
-            Self::UnstructuredName => "UNSTRUCTUREDNAME",
-            Self::UnstructuredAddress => "UNSTRUCTUREDADDRESS",
-            Self::DnQualifier => "DNQ",
-            Self::Other(oid) => oid,
-        }
-    }
-
-    /// The type with this object identifier in dotted form.
-    ///
-    /// The `serialNumber` attribute of a subject (2.5.4.5) is an [`Other`](Self::Other): it numbers a person or a device,
-    /// and is not the serial number of the certificate that `SERIALNUMBER` means.
-    #[must_use]
-    pub fn from_oid(oid: &str) -> Self {
-        match oid {
-            "1.2.840.113549.1.9.1" | "0.9.2342.19200300.100.1.3" => Self::Mail,
-            "0.9.2342.19200300.100.1.1" => Self::UserId,
-            "2.5.4.3" => Self::CommonName,
-            "2.5.4.12" => Self::Title,
-            "2.5.4.11" => Self::OrganizationalUnit,
-            "0.9.2342.19200300.100.1.25" => Self::DomainComponent,
-            "2.5.4.10" => Self::Organization,
-            "2.5.4.9" => Self::Street,
-            "2.5.4.7" => Self::Locality,
-            "2.5.4.8" => Self::State,
-            "2.5.4.17" => Self::PostalCode,
-            "2.5.4.6" => Self::Country,
-            "1.2.840.113549.1.9.2" => Self::UnstructuredName,
-            "1.2.840.113549.1.9.8" => Self::UnstructuredAddress,
-            "2.5.4.46" => Self::DnQualifier,
-            other => Self::Other(other.to_owned()),
-        }
-    }
-
-    /// Its object identifier in dotted form, `None` for [`SerialNumber`](Self::SerialNumber), which is no attribute.
-    ///
-    /// `MAIL` has two; this gives the usual one of certificates, PKCS #9 `emailAddress`.
-    #[must_use]
-    pub fn oid(&self) -> Option<&str> {
-        Some(match self {
-            Self::SerialNumber => return None,
-            Self::Mail => "1.2.840.113549.1.9.1",
-            Self::UserId => "0.9.2342.19200300.100.1.1",
-            Self::CommonName => "2.5.4.3",
-            Self::Title => "2.5.4.12",
-            Self::OrganizationalUnit => "2.5.4.11",
-            Self::DomainComponent => "0.9.2342.19200300.100.1.25",
-            Self::Organization => "2.5.4.10",
-            Self::Street => "2.5.4.9",
-            Self::Locality => "2.5.4.7",
-            Self::State => "2.5.4.8",
-            Self::PostalCode => "2.5.4.17",
-            Self::Country => "2.5.4.6",
-            Self::UnstructuredName => "1.2.840.113549.1.9.2",
-            Self::UnstructuredAddress => "1.2.840.113549.1.9.8",
-            Self::DnQualifier => "2.5.4.46",
-            Self::Other(oid) => oid,
-        })
-    }
-
     /// Whether a name may hold it several times, in an order that means something: `OU` and `DC`.
     ///
     /// Source: IBM MQ, "Distinguished Names".

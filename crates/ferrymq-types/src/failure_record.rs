@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::{
     ChannelName, Foreign, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Sequence,
-    Timestamp,
+    TOPIC_STRING_LENGTH_MAX, Timestamp,
 };
 
 /// Longest cause of a failure, in bytes; more is cut off between two characters.
@@ -16,6 +16,9 @@ pub const LAST_CONSUMER_LENGTH_MAX: usize = 256;
 
 /// Longest [`Subscriber::label`], in bytes.
 const LABEL_LENGTH_MAX: usize = 256;
+
+/// Room for the longest topic string, subscription name and owner.
+const SUBSCRIBER_LENGTH_MAX: usize = 3 * TOPIC_STRING_LENGTH_MAX;
 
 /// Past deaths that are kept, one for each queue and reason; those that are left out are counted.
 pub const DEATHS_KEPT_MAX: usize = 32;
@@ -97,6 +100,16 @@ pub struct Sent {
     pub expires_at: Option<Timestamp>,
     /// Its history there.
     pub before: FailureRecord,
+    /// The rest of its state there; `None` if a release before 0.2.0 moved it.
+    pub undo: Option<Box<UndoState>>,
+}
+
+impl Sent {
+    fn length(&self) -> usize {
+        self.before
+            .length()
+            .saturating_add(self.undo.as_deref().map_or(0, UndoState::length))
+    }
 }
 
 /// A message that was removed and can be brought back for a while.
@@ -112,7 +125,6 @@ pub struct Removal {
 
 /// A message as it was on the queue that an operation took it from: what an undo needs beyond [`Sent`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct UndoState {
     /// The queue manager that gave out `sequence`.
     pub queue_manager: QueueManagerId,
@@ -128,8 +140,6 @@ pub struct UndoState {
     pub failure: Option<Box<Rejection>>,
     /// It had failed for good, and no queue took it.
     pub is_held: bool,
-    /// The death in [`Sent::before`] was only in the dead-letter header.
-    pub is_death_derived: bool,
     /// The headers in front of the body.
     pub header: Bytes,
     /// The descriptor's `format`.
@@ -156,7 +166,6 @@ impl UndoState {
 
 /// The receiver that dead-lettered a message. A retry can repeat its authority check.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Refusal {
     /// The receiving channel.
     pub channel: ChannelName,
@@ -180,7 +189,6 @@ impl Refusal {
 
 /// The managed subscription on whose queue a message failed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Subscriber {
     /// The subscription's topic string, which may have wildcards.
     pub topic: String,
@@ -234,9 +242,8 @@ impl Subscriber {
 /// The last removal, restoration or operator's move of a message, and what later ones need. It ends when the message is
 /// dead-lettered again.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Intervention {
-    /// When it happened; zero if there was none.
+    /// When it happened.
     pub time: Timestamp,
     /// The id of the operator's command, by which it is undone.
     pub operation: Option<u64>,
@@ -246,20 +253,42 @@ pub struct Intervention {
     pub replaced: Option<String>,
     /// The message was restored or imported: rules and retention leave it to an operator.
     pub restored: bool,
-    /// Only in [`Sent::before`]: the rest of the state to which an undo returns the message.
-    pub undo: Option<Box<UndoState>>,
-    /// The receiver that caused [`FailureRecord::current`].
+}
+
+/// What a retry and the consumers of a dead letter need beyond its [`Death`]. It ends with the next death or retry.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DeathDetails {
+    /// The receiver that caused the death.
     pub refusal: Option<Refusal>,
-    /// The transmission queue on which [`FailureRecord::current`] happened. A retry goes over it.
+    /// The transmission queue on which it happened. A retry goes over it.
     pub transmission_queue: Option<QueueName>,
-    /// The subscription on whose queue [`FailureRecord::current`] happened, or to which its retry travels.
+    /// The subscription on whose queue it happened, or to which its retry travels.
     pub subscriber: Option<Subscriber>,
     /// The record came over a channel, or returns over one with a retry.
     pub foreign: Option<Foreign>,
-    /// The expiry time at [`FailureRecord::current`], once the dead letter has left for another queue manager.
+    /// The expiry time at the death, once the dead letter has left for another queue manager.
     pub original_expiry: Option<Timestamp>,
     /// The facts of a dead letter that a channel could not deliver. The retry to its destination restores them.
     pub undelivered: Option<Box<FailureRecord>>,
+}
+
+impl DeathDetails {
+    /// The details that a channel carries. The others name objects of one queue manager.
+    pub(crate) fn for_channel(&self) -> Self {
+        let on_route = self.transmission_queue.as_ref();
+        Self {
+            foreign: on_route.map(|_| Foreign::new(false)).or(self.foreign),
+            subscriber: (self.subscriber.clone()).filter(|it| it.length() <= SUBSCRIBER_LENGTH_MAX),
+            original_expiry: self.original_expiry,
+            ..Self::default()
+        }
+    }
+
+    fn length(&self) -> usize {
+        (self.refusal.as_ref().map_or(0, |it| it.user.len()))
+            .saturating_add(self.subscriber.as_ref().map_or(0, Subscriber::length))
+            .saturating_add(self.undelivered.as_deref().map_or(0, FailureRecord::length))
+    }
 }
 
 impl Intervention {
@@ -275,12 +304,8 @@ impl Intervention {
 
     fn length(&self) -> usize {
         size_of::<Self>()
-            .saturating_add(self.moved.as_ref().map_or(0, |moved| moved.before.length()))
+            .saturating_add(self.moved.as_deref().map_or(0, Sent::length))
             .saturating_add(self.replaced.as_ref().map_or(0, String::len))
-            .saturating_add(self.undo.as_deref().map_or(0, UndoState::length))
-            .saturating_add(self.refusal.as_ref().map_or(0, |it| it.user.len()))
-            .saturating_add(self.subscriber.as_ref().map_or(0, Subscriber::length))
-            .saturating_add(self.undelivered.as_deref().map_or(0, FailureRecord::length))
     }
 }
 
@@ -297,6 +322,8 @@ pub struct FailureRecord {
     pub hops: u32,
     /// How it came to where it is; `None` once it was sent on its way again.
     pub current: Option<Death>,
+    /// More about that.
+    pub details: DeathDetails,
     /// Its deaths by queue and reason, the oldest first, at most [`DEATHS_KEPT_MAX`].
     pub deaths: Vec<PastDeaths>,
     /// Deaths that are not among them.
@@ -318,40 +345,11 @@ pub struct FailureRecord {
 }
 
 impl FailureRecord {
-    /// The last removal, restoration or operator's move, if there was one.
-    #[must_use]
-    pub fn last_intervention(&self) -> Option<&Intervention> {
-        let done = self.intervention.as_deref()?;
-        let has_happened = done.time != Timestamp::ZERO || done.restored || done.moved.is_some();
-        has_happened.then_some(done)
-    }
-
     /// The subscription on whose queue the current death happened.
     #[must_use]
     pub fn subscriber(&self) -> Option<&Subscriber> {
         self.current.as_ref()?;
-        self.intervention.as_ref()?.subscriber.as_ref()
-    }
-
-    /// Replaces the last intervention. The fields that describe the death stay.
-    pub fn set_intervention(&mut self, done: Option<Box<Intervention>>) {
-        let previous = core::mem::replace(&mut self.intervention, done);
-        if let Some(previous) = previous
-            && (previous.refusal.is_some()
-                || previous.transmission_queue.is_some()
-                || previous.subscriber.is_some()
-                || previous.foreign.is_some()
-                || previous.undelivered.is_some()
-                || previous.original_expiry.is_some())
-        {
-            let done = self.intervention.get_or_insert_default();
-            done.refusal = previous.refusal;
-            done.transmission_queue = previous.transmission_queue;
-            done.subscriber = previous.subscriber;
-            done.foreign = previous.foreign;
-            done.undelivered = previous.undelivered;
-            done.original_expiry = previous.original_expiry;
-        }
+        self.details.subscriber.as_ref()
     }
 
     /// Whether a death on a queue for a reason would close a circle, or one move too many. What an application rejects goes where it
@@ -397,6 +395,7 @@ impl FailureRecord {
         self.current = Some(death);
         self.sent = None;
         self.intervention = None;
+        self.details = DeathDetails::default();
     }
 
     /// An operator sends it on its way again: a new cycle begins, and all cycles if `anew`. `failed` are the failed deliveries on the
@@ -429,6 +428,7 @@ impl FailureRecord {
         self.faulted = false;
         self.removed = None;
         self.intervention = None;
+        self.details = DeathDetails::default();
         self.begin_way();
     }
 
@@ -460,7 +460,7 @@ impl FailureRecord {
             let texts = death.cause.len().saturating_add(death.last_consumer.len());
             names.saturating_add(texts).saturating_add(death.by.len())
         });
-        let sent = self.sent.as_ref().map_or(0, |sent| sent.before.length());
+        let sent = self.sent.as_deref().map_or(0, Sent::length);
         let removed = self.removed.as_ref().map_or(0, |removed| removed.by.len());
         let names: usize = self.deaths.iter().map(|it| it.queue.as_str().len()).sum();
         size_of::<Self>()
@@ -468,6 +468,7 @@ impl FailureRecord {
             .saturating_add(names)
             .saturating_add(sent)
             .saturating_add(removed)
+            .saturating_add(self.details.length())
             .saturating_add(self.intervention.as_ref().map_or(0, |i| i.length()))
             .saturating_add(self.deaths.len().saturating_mul(size_of::<PastDeaths>()))
     }

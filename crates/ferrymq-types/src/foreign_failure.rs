@@ -5,20 +5,15 @@
 
 use crate::failure_record::truncate;
 use crate::{
-    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, Intervention,
-    LAST_CONSUMER_LENGTH_MAX, MessageDescriptor, Sequence, Subscriber, TOPIC_STRING_LENGTH_MAX,
-    Timestamp,
+    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, DeathDetails, FailureRecord,
+    LAST_CONSUMER_LENGTH_MAX, MessageDescriptor, Sequence, Subscriber, Timestamp,
 };
-
-/// Room for the longest topic string, subscription name and owner.
-const SUBSCRIBER_LENGTH_MAX: usize = 3 * TOPIC_STRING_LENGTH_MAX;
 
 /// The owner of a subscription as a partner sees it. It matches no user.
 const WITHHELD_OWNER: &str = "\0";
 
 /// Marks a record that another queue manager made. Its names do not mean the objects here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Foreign {
     /// Whether a retry may resolve the names of the origin here.
     pub is_returnable: bool,
@@ -49,7 +44,7 @@ impl FailureRecord {
     #[must_use]
     pub fn foreign(&self) -> Option<Foreign> {
         self.current.as_ref()?;
-        self.intervention.as_ref()?.foreign
+        self.details.foreign
     }
 
     /// The current death, unless it came over a channel.
@@ -60,9 +55,8 @@ impl FailureRecord {
 
     /// Marks the record as another queue manager's.
     pub fn mark_foreign(&mut self, is_returnable: bool) {
-        let done = self.intervention.get_or_insert_default();
-        (done.transmission_queue, done.refusal) = (None, None);
-        done.foreign = Some(Foreign::new(is_returnable));
+        (self.details.transmission_queue, self.details.refusal) = (None, None);
+        self.details.foreign = Some(Foreign::new(is_returnable));
     }
 
     /// Marks the record as another queue manager's, whose origin no retry may resolve here.
@@ -73,8 +67,8 @@ impl FailureRecord {
     /// The subscription to which a retry from another queue manager is on its way.
     #[must_use]
     pub fn returning_to(&self) -> Option<&Subscriber> {
-        let done = self.intervention.as_ref()?;
-        done.subscriber.as_ref().filter(|_| self.current.is_none())
+        let subscriber = self.details.subscriber.as_ref();
+        subscriber.filter(|_| self.current.is_none())
     }
 
     /// The part that a channel carries, within the limits of a record; `None` unless the message is a dead letter or the retry of a
@@ -82,10 +76,10 @@ impl FailureRecord {
     #[must_use]
     pub fn for_channel(&self) -> Option<Box<Self>> {
         let mut record = self.facts()?;
-        if let Some(mut inner) = self.undelivered().and_then(Self::facts) {
+        if let Some(mut inner) = self.details.undelivered.as_deref().and_then(Self::facts) {
             // No receiver checks the origin of this one.
             inner.forbid_return();
-            record.intervention.get_or_insert_default().undelivered = Some(inner);
+            record.details.undelivered = Some(inner);
         }
         Some(record)
     }
@@ -108,51 +102,37 @@ impl FailureRecord {
             death.by.clear();
             death.sequence = Sequence::ZERO;
         }
-        if let Some(done) = &mut self.intervention {
-            done.subscriber = done.subscriber.as_ref().map(Subscriber::for_partner);
-            if let Some(inner) = &mut done.undelivered {
-                inner.drop_history();
-            }
+        let details = &mut self.details;
+        details.subscriber = details.subscriber.as_ref().map(Subscriber::for_partner);
+        if let Some(inner) = &mut details.undelivered {
+            inner.drop_history();
         }
     }
 
     /// Records a failure to deliver the message. It keeps the facts of a dead letter, and the subscription of a retry.
     pub fn fail_delivery(&mut self, death: Death) {
         let is_for_subscriber = Subscriber::is_queue_name(death.queue.as_str());
-        let kept = Intervention {
+        let kept = DeathDetails {
             subscriber: self.returning_to().filter(|_| is_for_subscriber).cloned(),
             undelivered: self.facts().filter(|it| it.current.is_some()),
-            ..Intervention::default()
+            ..DeathDetails::default()
         };
         self.die(death, 0);
-        self.intervention = (kept != Intervention::default()).then(|| Box::new(kept));
+        self.details = kept;
     }
 
     /// Makes a retry the dead letter that it was before [`Self::fail_delivery`]. `before` is its record before the retry.
     pub fn resume_delivery(&mut self, before: &Self) {
-        if let Some(inner) = before.undelivered() {
+        if let Some(inner) = &before.details.undelivered {
             self.cycle_failed = inner.cycle_failed;
             self.current.clone_from(&inner.current);
-            self.intervention.clone_from(&inner.intervention);
+            self.details.clone_from(&inner.details);
         }
-    }
-
-    fn undelivered(&self) -> Option<&Self> {
-        self.intervention.as_ref()?.undelivered.as_deref()
     }
 
     fn facts(&self) -> Option<Box<Self>> {
-        let mut kept = Intervention::default();
-        if let Some(done) = &self.intervention {
-            let on_route = done.transmission_queue.is_some();
-            kept.foreign = on_route.then_some(Foreign::new(false)).or(done.foreign);
-            kept.original_expiry = done.original_expiry;
-            let subscriber = done.subscriber.as_ref();
-            kept.subscriber = subscriber
-                .filter(|it| it.length() <= SUBSCRIBER_LENGTH_MAX)
-                .cloned();
-        }
-        if self.current.is_none() && kept.foreign.is_none() {
+        let details = self.details.for_channel();
+        if self.current.is_none() && details.foreign.is_none() {
             return None;
         }
         let mut record = Self {
@@ -164,7 +144,7 @@ impl FailureRecord {
             deaths_left_out: self.deaths_left_out,
             cycles: self.cycles,
             poison_cycles: self.poison_cycles,
-            intervention: Some(Box::new(kept)),
+            details,
             ..Self::default()
         };
         if let Some(death) = &mut record.current {
@@ -191,11 +171,11 @@ impl MessageDescriptor {
     #[must_use]
     pub fn expiry_at_failure(&self) -> Option<Timestamp> {
         let dead = self.failure.as_deref().filter(|it| it.current.is_some());
-        match dead.and_then(|record| record.intervention.as_deref()) {
+        match dead.map(|record| &record.details) {
             // An operator's move of a whole transmission queue entry must not let the dead letter in it expire.
             _ if self.format == Self::FORMAT_TRANSMISSION_HEADER => self.expires_at,
-            Some(done) if done.foreign.is_some() => done.original_expiry,
-            Some(done) => done.original_expiry.or(self.expires_at),
+            Some(details) if details.foreign.is_some() => details.original_expiry,
+            Some(details) => details.original_expiry.or(self.expires_at),
             None => self.expires_at,
         }
     }
@@ -205,7 +185,7 @@ impl MessageDescriptor {
         if let Some(at) = self.expiry_at_failure()
             && let Some(record) = self.failure.as_mut().filter(|it| it.current.is_some())
         {
-            record.intervention.get_or_insert_default().original_expiry = Some(at);
+            record.details.original_expiry = Some(at);
         }
     }
 }

@@ -2,7 +2,6 @@
 
 /// A wildcard syntax. Every other character matches itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Glob {
     /// Channel authentication records: `*` matches any characters.
     Asterisk,

@@ -1,6 +1,8 @@
 //! Headers that a queue manager puts in front of a message: on transmission queues and on dead-letter queues.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use time::macros::format_description;
+use time::{Date, Time, UtcDateTime};
 
 use crate::{
     AccountingToken, ApplicationType, CorrelationId, MessageDescriptor, MessageId, MessageType,
@@ -29,9 +31,28 @@ pub enum HeaderError {
 /// Reads fields one after another, from bytes that may be anything.
 pub(crate) struct Fields<'a> {
     pub(crate) rest: &'a [u8],
+    pub(crate) is_big_endian: bool,
 }
 
 impl<'a> Fields<'a> {
+    /// The fields behind the eye-catcher of a little-endian structure that has at least `needed` bytes.
+    pub(crate) fn of(
+        data: &'a [u8],
+        eye_catcher: &[u8],
+        needed: usize,
+    ) -> Result<Self, HeaderError> {
+        let length = data.len();
+        if length < needed {
+            return Err(HeaderError::TooShort { length, needed });
+        }
+        Ok(Self {
+            rest: data
+                .strip_prefix(eye_catcher)
+                .ok_or(HeaderError::NotThisHeader)?,
+            is_big_endian: false,
+        })
+    }
+
     pub(crate) fn bytes(&mut self, length: usize) -> Result<&'a [u8], HeaderError> {
         let (head, rest) = self
             .rest
@@ -45,8 +66,12 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn u32(&mut self) -> Result<u32, HeaderError> {
-        let bytes = self.bytes(4)?;
-        Ok(bytes.iter().rev().fold(0, |n, b| n << 8 | u32::from(*b)))
+        let number = self.bytes(4)?.get_u32_le();
+        Ok(if self.is_big_endian {
+            number.swap_bytes()
+        } else {
+            number
+        })
     }
 
     pub(crate) fn text(
@@ -81,11 +106,7 @@ pub(crate) fn put_queue(out: &mut BytesMut, name: &str) {
 
 pub(crate) fn put_text(out: &mut BytesMut, text: &str, length: usize) {
     // Cut at a character's start, so that what is read back is text again.
-    let mut end = text.len().min(length);
-    while !text.is_char_boundary(end) {
-        end = end.saturating_sub(1);
-    }
-    let text = text.get(..end).unwrap_or_default();
+    let (text, _) = text.split_at(text.floor_char_boundary(length));
     out.put_slice(text.as_bytes());
     out.put_bytes(b' ', length.saturating_sub(text.len()));
 }
@@ -209,30 +230,21 @@ impl DeadLetterHeader {
     /// # Errors
     /// [`HeaderError`] if the bytes are no such header.
     pub fn read(data: &[u8]) -> Result<Self, HeaderError> {
-        if data.len() < Self::LENGTH {
-            return Err(HeaderError::TooShort {
-                length: data.len(),
-                needed: Self::LENGTH,
-            });
-        }
-        let mut f = Fields { rest: data };
-        if f.bytes(4)? != b"DLH " {
-            return Err(HeaderError::NotThisHeader);
-        }
+        let mut f = Fields::of(data, b"DLH ", Self::LENGTH)?;
         // Applications write integers in their own byte order, which the version reveals.
-        let ordered: fn(u32) -> u32 = match f.u32()? {
-            1 => core::convert::identity,
-            0x0100_0000 => u32::swap_bytes,
+        f.is_big_endian = match f.u32()? {
+            1 => false,
+            0x0100_0000 => true,
             _ => return Err(HeaderError::NotThisHeader),
         };
         Ok(Self {
-            reason: ReasonCode::new(ordered(f.u32()?)),
+            reason: ReasonCode::new(f.u32()?),
             destination_queue: f.queue("DestQName")?,
             destination_queue_manager: f.text(48, "DestQMgrName")?,
-            encoding: ordered(f.u32()?),
-            coded_character_set_id: ordered(f.u32()?),
+            encoding: f.u32()?,
+            coded_character_set_id: f.u32()?,
             format: f.text(8, "Format")?,
-            put_application_type: ordered(f.u32()?),
+            put_application_type: f.u32()?,
             put_application_name: f.text(28, "PutApplName")?,
             put_date: f.text(8, "PutDate")?,
             put_time: f.text(8, "PutTime")?,
@@ -338,14 +350,8 @@ impl TransmissionHeader {
     /// # Errors
     /// [`HeaderError`] if the bytes are no such header: the sender dead-letters the message with `MQFB_XMIT_Q_MSG_ERROR` 271.
     pub fn read(data: &[u8], now: Timestamp) -> Result<(Self, usize), HeaderError> {
-        if data.len() < Self::LENGTH {
-            return Err(HeaderError::TooShort {
-                length: data.len(),
-                needed: Self::LENGTH,
-            });
-        }
-        let mut f = Fields { rest: data };
-        if f.bytes(4)? != b"XQH " || f.u32()? != 1 {
+        let mut f = Fields::of(data, b"XQH ", Self::LENGTH)?;
+        if f.u32()? != 1 {
             return Err(HeaderError::NotThisHeader);
         }
         let remote_queue = f.queue("RemoteQName")?;
@@ -428,44 +434,15 @@ impl TransmissionHeader {
 }
 
 /// A `PutDate` and `PutTime` as a point in time; `None` if they are no date and time.
-#[allow(
-    clippy::arithmetic_side_effects,
-    reason = "the fields are checked to be small: at most four digits"
-)]
 fn parse_put_time(date: &str, time: &str) -> Option<Timestamp> {
-    let number = |text: &str, range: core::ops::Range<usize>| -> Option<u64> {
-        let digits = text.get(range)?;
-        digits
-            .bytes()
-            .all(|b| b.is_ascii_digit())
-            .then(|| digits.parse().ok())?
-    };
-    if date.len() != 8 || time.len() != 8 {
-        return None;
-    }
-    let (y, m, d) = (
-        number(date, 0..4)?,
-        number(date, 4..6)?,
-        number(date, 6..8)?,
-    );
-    let (h, mi, s, th) = (
-        number(time, 0..2)?,
-        number(time, 2..4)?,
-        number(time, 4..6)?,
-        number(time, 6..8)?,
-    );
-    if !(1970..=9999).contains(&y) || !(1..=12).contains(&m) || !(1..=31).contains(&d) {
-        return None;
-    }
-    if h > 23 || mi > 59 || s > 59 {
-        return None;
-    }
-    let month = time::Month::try_from(u8::try_from(m).ok()?).ok()?;
-    let first = time::Date::from_calendar_date(y.try_into().ok()?, month, 1).ok()?;
-    let start = u64::try_from(first.midnight().assume_utc().unix_timestamp()).ok()?;
-    let seconds = start + (d - 1) * 86_400 + h * 3600 + mi * 60 + s;
+    let date = Date::parse(date, format_description!("[year][month][day]")).ok()?;
+    let format = format_description!("[hour][minute][second][subsecond digits:2]");
+    let at = UtcDateTime::new(date, Time::parse(time, format).ok()?);
+    let seconds = u64::try_from(at.unix_timestamp()).ok()?;
     Some(Timestamp::from_millis(
-        seconds.checked_mul(1000)?.checked_add(th * 10)?,
+        seconds
+            .checked_mul(1000)?
+            .checked_add(at.millisecond().into())?,
     ))
 }
 

@@ -6,7 +6,6 @@ use crate::{QueueManagerName, QueueName};
 
 /// A name that has a home.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum HomeKey {
     /// Where the new names of group connections go.
     Default,
@@ -77,7 +76,6 @@ impl fmt::Display for HomeKey {
 
 /// Whether a home serves its name. Only an active one admits a new use.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HomeState {
     /// It does.
     Active,

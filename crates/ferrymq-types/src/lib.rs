@@ -34,7 +34,6 @@ mod properties;
 mod qualified_name;
 mod queue_name;
 mod reason;
-mod reason_pages;
 pub mod rfh2;
 mod temporary_name;
 mod time;
@@ -52,7 +51,7 @@ pub use descriptor::{
 };
 pub use distinguished_name::{DistinguishedName, DnAttribute, DnAttributeType};
 pub use failure_record::{
-    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, Intervention,
+    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, DeathDetails, FailureRecord, HOPS_MAX, Intervention,
     LAST_CONSUMER_LENGTH_MAX, PastDeaths, Refusal, Rejection, Removal, Sent, Subscriber, UndoState,
     cause_kept,
 };
@@ -88,6 +87,6 @@ pub use topic::{
 };
 pub use trigger_message::TriggerMessage;
 pub use write_set::{
-    BatchInDoubt, Change, DeliveryCount, MessageRow, QueueRow, ReceiverRow, SenderRow, Standing,
-    StandingRow, SubscriptionRow, UnitOfWorkOutcome, UnitOfWorkRow, WriteSet,
+    BatchInDoubt, Change, DeliveryCount, MessageRow, PurgeMark, QueueRow, ReceiverRow, SenderRow,
+    Standing, StandingRow, SubscriptionRow, UnitOfWorkOutcome, UnitOfWorkRow, WriteSet,
 };

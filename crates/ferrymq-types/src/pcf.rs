@@ -3,7 +3,7 @@
 //! Source: IBM MQ, "MQCFH - PCF header", "MQCFIN", "MQCFST", "MQCFIL", "MQCFSL", "MQCFBS",
 //! "MQCFIN64", "MQCFGR", "Event message format", "Statistics messages format".
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::header::put_text;
 use crate::{MessageDescriptor, ReasonCode};
@@ -439,14 +439,11 @@ impl<'a> Reader<'a> {
     }
 
     fn u32(&mut self) -> Result<u32, PcfError> {
-        let mut four = [0; 4];
-        for (to, from) in four.iter_mut().zip(self.bytes(4)?) {
-            *to = *from;
-        }
+        let number = self.bytes(4)?.get_u32_le();
         Ok(if self.little {
-            u32::from_le_bytes(four)
+            number
         } else {
-            u32::from_be_bytes(four)
+            number.swap_bytes()
         })
     }
 
@@ -478,11 +475,7 @@ impl<'a> Reader<'a> {
                 if room(LIST_FIXED)? / 4 < count {
                     return Err(wrong);
                 }
-                let mut list = Vec::new();
-                for _ in 0..count {
-                    list.push(self.i32()?);
-                }
-                PcfValue::Integers(list)
+                PcfValue::Integers((0..count).map(|_| self.i32()).collect::<Result<_, _>>()?)
             }
             TYPE_STRING => {
                 self.u32()?; // CodedCharSetId: what is not UTF-8 is refused below
@@ -500,11 +493,8 @@ impl<'a> Reader<'a> {
                 if room(STRING_LIST_FIXED)? < all || (each == 0 && count > PCF_PARAMETERS_MAX) {
                     return Err(wrong);
                 }
-                let mut list = Vec::new();
-                for _ in 0..count {
-                    list.push(self.text(each, begin)?);
-                }
-                PcfValue::Texts(list)
+                let texts = (0..count).map(|_| self.text(each, begin));
+                PcfValue::Texts(texts.collect::<Result<_, _>>()?)
             }
             TYPE_BYTE_STRING => {
                 let bytes = self.u32()?;

@@ -10,7 +10,6 @@ const HOPS_MASK: u32 = 0xffff;
 
 /// Whether a uniform cluster may move a message to another of its members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum Placement {
     /// It moves to any member with a consumer for it.
     #[default]

@@ -3,8 +3,6 @@
 use core::fmt;
 use std::sync::LazyLock;
 
-use crate::reason_pages::PAGES;
-
 /// How a call ended. `MQCC_*`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CompletionCode {
@@ -45,9 +43,16 @@ static BY_NUMBER: LazyLock<Vec<(u32, &str, &str)>> = LazyLock::new(|| {
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident = $value:literal;)*) => {
+        #[allow(clippy::zero_prefixed_literal, reason = "a number is also the name of a file")]
         impl ReasonCode {
             $($(#[$doc])* pub const $name: Self = Self($value);)*
         }
+
+        /// The page of each constant, from `reason_codes/NUMBER.md`.
+        const PAGES: &[(u32, &str)] = &[$((
+            ReasonCode::$name.0,
+            include_str!(concat!("../reason_codes/", stringify!($value), ".md")),
+        )),*];
 
         #[cfg(test)]
         const NAMED: &[(&str, ReasonCode)] = &[$((stringify!($name), ReasonCode::$name)),*];
@@ -56,9 +61,9 @@ macro_rules! reasons {
 
 reasons! {
     /// No reason to report.
-    NONE = 0;
+    NONE = 0000;
     /// `MQFB_XMIT_Q_MSG_ERROR`: a message on a transmission queue has no valid transmission header.
-    FEEDBACK_XMIT_Q_MSG_ERROR = 271;
+    FEEDBACK_XMIT_Q_MSG_ERROR = 0271;
     /// An alias points at a kind of queue that it may not.
     ALIAS_BASE_Q_TYPE_ERROR = 2001;
     /// The unit of work was backed out.
@@ -479,10 +484,6 @@ mod tests {
             assert_eq!(
                 headings,
                 ["## What happened", "## Likely causes", "## What to do"],
-                "{value}"
-            );
-            assert!(
-                NAMED.iter().any(|(_, code)| code.get() == *value),
                 "{value}"
             );
         }

@@ -52,14 +52,8 @@ impl TriggerMessage {
     /// # Errors
     /// [`HeaderError`] if the bytes are no trigger message.
     pub fn read(data: &[u8]) -> Result<Self, HeaderError> {
-        if data.len() < Self::LENGTH {
-            return Err(HeaderError::TooShort {
-                length: data.len(),
-                needed: Self::LENGTH,
-            });
-        }
-        let mut f = Fields { rest: data };
-        if f.bytes(4)? != b"TM  " || f.u32()? != 1 {
+        let mut f = Fields::of(data, b"TM  ", Self::LENGTH)?;
+        if f.u32()? != 1 {
             return Err(HeaderError::NotThisHeader);
         }
         Ok(Self {

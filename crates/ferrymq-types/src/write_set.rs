@@ -141,6 +141,16 @@ impl DeliveryCount {
             rejection: None,
         }
     }
+
+    /// The change that stores it for a message.
+    #[must_use]
+    pub const fn change(self, queue: ObjectId, sequence: Sequence) -> Change {
+        Change::SetDeliveryCount {
+            queue,
+            sequence,
+            delivery: self,
+        }
+    }
 }
 
 /// A message on a queue, without its body.
@@ -169,8 +179,18 @@ pub struct QueueRow {
     /// A message stopped it, as the definition stood that was altered at this time: nobody gets anything from it until an alteration.
     pub faulted: Option<Timestamp>,
     /// The definition of a permanent dynamic queue, by keywords: no command made it, so that nobody else knows it.
-    /// From store revision 1 on, the list of any queue also has `PURGETO` and `PURGEBY` while the queue is being purged.
     pub definition: Option<Vec<(String, AttributeValue)>>,
+    /// Set while the queue is being purged.
+    pub purge: Option<Box<PurgeMark>>,
+}
+
+/// A running purge, which a restart or a failover resumes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PurgeMark {
+    /// The last message that the purge covers.
+    pub last: Sequence,
+    /// For the message log.
+    pub who: String,
 }
 
 /// A batch whose confirmation was, or may have been, asked for (rule U4).

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{Exit, Failure, cannot};
 
 /// A command of IBM MQ, and what does the same here.
 struct Alias {
@@ -113,13 +113,10 @@ impl Alias {
 
 /// Makes a link of each name in a directory; says which.
 pub(crate) fn install(directory: &Path) -> Result<Vec<&'static str>, Failure> {
-    let wrong = |path: &Path, error: &std::io::Error| {
-        Failure::System(format!("cannot link {}: {error}", path.display()))
-    };
     let program = std::env::current_exe().map_err(|error| {
         Failure::System(format!("cannot locate the ferrymq executable: {error}"))
     })?;
-    std::fs::create_dir_all(directory).map_err(|error| wrong(directory, &error))?;
+    std::fs::create_dir_all(directory).map_err(cannot("link", directory))?;
     let path_of = |alias: &Alias| directory.join(alias.name);
     // Whoever has the real ones keeps them: all or none.
     for alias in &ALIASES {
@@ -137,7 +134,7 @@ pub(crate) fn install(directory: &Path) -> Result<Vec<&'static str>, Failure> {
         let path = path_of(alias);
         match std::os::unix::fs::symlink(&program, &path) {
             Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
-                return Err(wrong(&path, &error));
+                return Err(cannot("link", &path)(error));
             }
             Ok(()) | Err(_) => {}
         }

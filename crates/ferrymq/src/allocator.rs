@@ -2,7 +2,7 @@
 
 #![allow(
     unsafe_code,
-    reason = "declares two functions of the allocators, which have no preconditions"
+    reason = "declares a function of the C library, which has no preconditions"
 )]
 
 use std::time::Duration;
@@ -14,7 +14,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const TRIM_INTERVAL: Duration = Duration::from_secs(5);
 
 unsafe extern "C" {
-    safe fn mi_collect(force: bool);
     /// RocksDB allocates from the C library.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
@@ -24,7 +23,7 @@ unsafe extern "C" {
 fn trim_thread() {
     // The thread needs a heap of its own to collect from.
     drop(std::hint::black_box(Box::new(0_u8)));
-    mi_collect(true);
+    mimalloc::collect(true);
 }
 
 fn trim() {
@@ -36,8 +35,8 @@ fn trim() {
 /// Returns freed memory regularly until the process ends. Both allocators do so only as a side effect of further calls, which an
 /// idle node does not make.
 pub(crate) fn trim_regularly() {
-    ferrymq_qmgr::set_memory_trim(trim);
-    ferrymq_qmgr::set_thread_memory_trim(trim_thread);
+    ferrymq_runtime::memory::set_memory_trim(trim);
+    ferrymq_runtime::memory::set_thread_memory_trim(trim_thread);
     let repeat = || loop {
         std::thread::sleep(TRIM_INTERVAL);
         trim();

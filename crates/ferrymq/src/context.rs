@@ -13,7 +13,7 @@ use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_journal::{Writers, replace_file};
 use serde::{Deserialize, Serialize};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, cannot};
 pub(crate) use settings::{Destination, KEYS, Settings, effective, resolve};
 
 /// The file, beside the contexts, that names the default one.
@@ -33,49 +33,36 @@ const NAME_LENGTH_MAX: usize = 64;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Context {
     /// As `--url`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) url: Option<String>,
     /// As `--ccdt`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ccdt: Option<String>,
     /// As `--qmgr`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) qmgr: Option<String>,
     /// As `--channel`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) channel: Option<String>,
     /// As `--ca`; relative to the file's directory, as all paths.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ca: Option<PathBuf>,
     /// As `--cert`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cert: Option<PathBuf>,
     /// As `--key`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key: Option<PathBuf>,
     /// As `--key-password-file`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_password_file: Option<PathBuf>,
     /// As `--user`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
     /// As `--password-file`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) password_file: Option<PathBuf>,
     /// As `--token-file`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) token_file: Option<PathBuf>,
     /// What it is for; `prod` makes the MQSC shell ask before it destroys.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) label: Option<String>,
 }
 
 impl Context {
     /// The values by key.
     fn values(&self) -> Result<BTreeMap<String, String>, Failure> {
-        serde_json::to_value(self)
-            .and_then(serde_json::from_value)
-            .map_err(|error| Failure::Usage(error.to_string()))
+        let text = toml::to_string(self).map_err(|error| Failure::Usage(error.to_string()))?;
+        toml::from_str(&text).map_err(|error| Failure::Usage(error.to_string()))
     }
 
     /// Makes relative paths start at `directory`.
@@ -155,6 +142,12 @@ impl Environment {
             .ok_or_else(|| Failure::Usage(format!("neither {variable} nor HOME names a directory")))
     }
 
+    /// The user's editor, with any arguments.
+    pub(crate) fn editor(&self) -> Option<String> {
+        let chosen = self.get("VISUAL").or(self.get("EDITOR"));
+        chosen.filter(|editor| !editor.trim().is_empty())
+    }
+
     /// Where data is kept if nothing says otherwise.
     pub(crate) fn data_directory(&self) -> Result<PathBuf, Failure> {
         self.base_directory("XDG_DATA_HOME", ".local/share")
@@ -200,24 +193,11 @@ impl Environment {
         let entries = match fs::read_dir(&directory) {
             Ok(entries) => entries.flatten(),
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-            Err(error) => {
-                return Err(Failure::System(format!(
-                    "cannot read {}: {error}",
-                    directory.display()
-                )));
-            }
+            Err(error) => return Err(cannot("read", &directory)(error)),
         };
-        let mut names: Vec<String> = entries
-            .filter_map(|entry| {
-                Some(
-                    entry
-                        .file_name()
-                        .to_str()?
-                        .strip_suffix(".toml")?
-                        .to_owned(),
-                )
-            })
-            .collect();
+        let files = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        let names = files.filter_map(|file| Some(file.strip_suffix(".toml")?.to_owned()));
+        let mut names: Vec<String> = names.collect();
         names.sort();
         Ok(names)
     }
@@ -237,8 +217,7 @@ impl Environment {
             self.context(name)?;
         }
         let path = self.contexts_directory()?.join(DEFAULT_FILE);
-        replace_private(&path, name.as_bytes())
-            .map_err(|e| Failure::System(format!("cannot write {}: {e}", path.display())))
+        replace_private(&path, name.as_bytes()).map_err(cannot("write", &path))
     }
 
     /// Deletes a context, even one that cannot be parsed.
@@ -246,7 +225,7 @@ impl Environment {
         let path = self.context_file(name)?;
         fs::remove_file(&path).map_err(|error| match error.kind() {
             ErrorKind::NotFound => unknown_context(name),
-            _ => Failure::System(format!("cannot remove {}: {error}", path.display())),
+            _ => cannot("remove", &path)(error),
         })?;
         if self.default_context()?.as_deref() == Some(name) {
             self.set_default_context(DEV_CONTEXT)?;
@@ -258,16 +237,14 @@ impl Environment {
     pub(crate) fn write_context(&self, name: &str, context: &Context) -> Result<(), Failure> {
         let path = self.context_file(name)?;
         let text = toml::to_string(context).map_err(|e| Failure::System(e.to_string()))?;
-        replace_private(&path, text.as_bytes())
-            .map_err(|e| Failure::System(format!("cannot write {}: {e}", path.display())))
+        replace_private(&path, text.as_bytes()).map_err(cannot("write", &path))
     }
 
     /// Removes a context if it still is as `context` says.
     pub(crate) fn remove_context(&self, name: &str, context: &Context) -> Result<(), Failure> {
         let path = self.context_file(name)?;
         if read_context(&path)?.as_ref() == Some(context) {
-            fs::remove_file(&path)
-                .map_err(|e| Failure::System(format!("cannot remove {}: {e}", path.display())))?;
+            fs::remove_file(&path).map_err(cannot("remove", &path))?;
         }
         Ok(())
     }
@@ -307,7 +284,7 @@ fn read_context(path: &Path) -> Result<Option<Context>, Failure> {
     };
     let invalid = |cause: &str| Failure::Usage(format!("context {}: {cause}", path.display()));
     let mut context: Context =
-        ferrymq_qmgr::config::parse_toml(&text).map_err(|cause| invalid(&cause))?;
+        ferrymq_runtime::config::parse_toml(&text).map_err(|cause| invalid(&cause))?;
     if context.url.is_some() && context.ccdt.is_some() {
         return Err(invalid("set either url or ccdt, not both"));
     }

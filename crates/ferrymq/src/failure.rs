@@ -1,60 +1,39 @@
 //! Why a command failed: what is printed, and the exit code.
 
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use ferrymq_client::{ClientError, ConnectionError};
+use ferrymq_operations::InvalidValue;
 use ferrymq_types::ReasonCode;
-use serde::Serialize;
 
+use crate::layout::document;
 use crate::printable::printable;
 
-/// How the process ends.
+/// The exit status of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// 0: done.
-    Done,
-    /// 1: refused by the queue manager.
-    Refused,
-    /// 2: usage or configuration error.
-    Usage,
-    /// 3: partly done.
-    Partly,
-    /// 4: no message.
-    NoMessage,
-    /// 5: not authorised.
-    NotAuthorized,
-    /// 6: the queue manager cannot be reached.
-    Unreachable,
-    /// 7: timed out.
-    TimedOut,
-    /// 9: `config diff` found differences.
-    Differences,
-    /// 10: some commands of an MQSC script failed.
-    SomeCommandsFailed,
-    /// 20: an MQSC script could not be run at all.
-    ScriptNotRun,
-    /// 130: interrupted.
-    Interrupted,
+    Done = 0,
+    /// Refused by the queue manager, or a check failed.
+    Refused = 1,
+    /// A usage or configuration error.
+    Usage = 2,
+    Partly = 3,
+    NoMessage = 4,
+    NotAuthorized = 5,
+    Unreachable = 6,
+    TimedOut = 7,
+    /// `config diff` found differences.
+    Differences = 9,
+    SomeCommandsFailed = 10,
+    ScriptNotRun = 20,
+    Interrupted = 130,
 }
 
 impl Exit {
-    /// The exit code.
     pub(crate) const fn code(self) -> u8 {
-        match self {
-            Self::Done => 0,
-            Self::Refused => 1,
-            Self::Usage => 2,
-            Self::Partly => 3,
-            Self::NoMessage => 4,
-            Self::NotAuthorized => 5,
-            Self::Unreachable => 6,
-            Self::TimedOut => 7,
-            Self::Differences => 9,
-            Self::SomeCommandsFailed => 10,
-            Self::ScriptNotRun => 20,
-            Self::Interrupted => 130,
-        }
+        self as u8
     }
 }
 
@@ -98,6 +77,12 @@ pub(crate) enum Failure {
     System(String),
 }
 
+impl From<InvalidValue> for Failure {
+    fn from(error: InvalidValue) -> Self {
+        Self::Usage(error.to_string())
+    }
+}
+
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         Self::Call(error)
@@ -114,22 +99,9 @@ impl From<ConnectionError> for Failure {
     }
 }
 
-/// An error as JSON.
-#[derive(Debug, Serialize)]
-struct ErrorDocument {
-    error: ErrorBody,
-}
-
-#[derive(Debug, Serialize)]
-struct ErrorBody {
-    mqcc: Option<u32>,
-    mqrc: Option<u32>,
-    reason: Option<String>,
-    object: Option<String>,
-    qmgr: Option<String>,
-    message: String,
-    hint: Option<String>,
-    exit: u8,
+/// Turns an error of the file system into `cannot VERB PATH: ERROR`.
+pub(crate) fn cannot(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure::System(format!("cannot {verb} {}: {error}", path.display()))
 }
 
 impl Failure {
@@ -273,19 +245,17 @@ impl Failure {
             Some(ClientError::Refused(refused)) => refused.queue_manager.clone(),
             Some(_) | None => None,
         };
-        let document = ErrorDocument {
-            error: ErrorBody {
-                mqcc: reason.map(|_| ferrymq_types::CompletionCode::Failed.get()),
-                mqrc: reason.map(ReasonCode::get),
-                reason: reason.and_then(ReasonCode::name).map(str::to_owned),
-                object: call.and_then(ClientError::object).map(str::to_owned),
-                qmgr: queue_manager,
-                message: one_line(&self.sentence()),
-                hint: self.hint(),
-                exit: self.exit().code(),
-            },
+        let error = document! {
+            mqcc: reason.map(|_| ferrymq_types::CompletionCode::Failed.get()),
+            mqrc: reason.map(ReasonCode::get),
+            reason: reason.and_then(ReasonCode::name),
+            object: call.and_then(ClientError::object),
+            qmgr: queue_manager,
+            message: one_line(&self.sentence()),
+            hint: self.hint(),
+            exit: self.exit().code(),
         };
-        serde_json::to_string(&document).unwrap_or_else(|error| error.to_string())
+        serde_json::to_string(&document! { error }).unwrap_or_else(|error| error.to_string())
     }
 }
 

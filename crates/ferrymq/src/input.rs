@@ -5,9 +5,10 @@ use std::io::{self, BufRead, IsTerminal as _, Read as _};
 
 use bytes::Bytes;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor};
+use tokio::process::Command;
 use tokio::sync::mpsc;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, cannot};
 use crate::output::Output;
 
 /// Whether a person types.
@@ -85,6 +86,21 @@ pub(crate) async fn body(argument: &str) -> Result<(Bytes, &'static str), Failur
         None => (argument.into(), MessageDescriptor::FORMAT_STRING),
     };
     Ok((data.into(), format))
+}
+
+/// Lets the user change `data` in a file that only its owner can read, and that is removed afterwards.
+pub(crate) async fn edit(editor: &str, data: &[u8], suffix: &str) -> Result<Vec<u8>, Failure> {
+    let draft = tempfile::NamedTempFile::with_suffix(suffix);
+    let draft = draft.map_err(cannot("create a file in", &std::env::temp_dir()))?;
+    std::fs::write(&draft, data).map_err(cannot("write", draft.path()))?;
+    let mut words = editor.split_whitespace();
+    let program = words.next().unwrap_or(editor);
+    let status = Command::new(program).args(words).arg(draft.path()).status();
+    let status = status.await.map_err(cannot("start", program.as_ref()))?;
+    if !status.success() {
+        return Err(Failure::System(format!("{program} ended with {status}")));
+    }
+    std::fs::read(&draft).map_err(cannot("read", draft.path()))
 }
 
 /// The file of an argument that is `@FILE`.

@@ -3,8 +3,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ferrymq_client::{
-    Client, ClientError, ConnectError, Connection, ConnectionError, ConnectionOptions, Connector,
-    ReasonCode,
+    Admin, Client, ClientError, ConnectError, Connection, ConnectionError, ConnectionOptions,
+    Connector, ReasonCode,
 };
 use ferrymq_types::{Timestamp, UnitOfWorkId};
 use tokio::time::Instant;
@@ -13,6 +13,7 @@ use crate::cli::GlobalOptions;
 use crate::context::{Destination, Environment, resolve};
 use crate::failure::Failure;
 use crate::output::{Output, to_stderr};
+use crate::parse::Since;
 use crate::printable::printable;
 use crate::time_limit::{TIMEOUT_DEFAULT, TimeLimit};
 
@@ -48,6 +49,10 @@ pub(crate) struct Connected {
 }
 
 impl Connected {
+    pub(crate) fn admin(&self) -> Admin<'_> {
+        self.client.admin()
+    }
+
     /// The name of the queue manager, if it was said; else empty, which is the only one of the node.
     pub(crate) fn queue_manager(&self) -> String {
         self.queue_manager_if_said().unwrap_or_default().to_owned()
@@ -196,6 +201,12 @@ fn may_be_starting(error: &ConnectionError) -> bool {
     let mut errors = attempts.all().iter().map(|attempt| &attempt.error);
     error.reason() == ReasonCode::HOST_NOT_AVAILABLE
         && errors.any(|error| error.is_connection_refused() || is_silent(error))
+}
+
+/// Where `--since` begins, in milliseconds since 1970.
+pub(crate) fn since_ms(since: Option<Since>) -> Result<Option<u64>, Failure> {
+    let at = since.map(|since| since.at(now())).transpose();
+    Ok(at.map_err(Failure::Usage)?.map(Timestamp::as_millis))
 }
 
 /// The time now.

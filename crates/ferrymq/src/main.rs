@@ -8,6 +8,7 @@ mod context;
 mod failure;
 mod input;
 mod invocation;
+mod layout;
 mod message;
 mod network_threads;
 mod output;
@@ -23,7 +24,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _};
 
-use crate::cli::{Cli, Command, Format};
+use crate::cli::{Cli, Command};
 use crate::failure::{Exit, Failure};
 
 fn main() -> ExitCode {
@@ -50,25 +51,23 @@ fn main() -> ExitCode {
     ExitCode::from(exit.code())
 }
 
+/// Whether the arguments, which clap has refused, have `-o json` or `-o ndjson`.
+fn wants_json() -> bool {
+    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
+    let words: Vec<String> = words.collect();
+    let separate = words
+        .windows(2)
+        .filter(|pair| pair[0] == "-o" || pair[0] == "--output");
+    let attached = words
+        .iter()
+        .filter_map(|word| word.strip_prefix("--output=").or(word.strip_prefix("-o")));
+    let mut formats = separate.map(|pair| pair[1].as_str()).chain(attached);
+    formats.any(|format| matches!(format, "json" | "ndjson"))
+}
+
 /// Help and version are answers; anything else is a usage error, in JSON if that was asked for.
 fn not_understood(error: &clap::Error) -> Exit {
-    let wants_json = {
-        let words: Vec<String> = std::env::args().collect();
-        let mut pairs = words.iter().zip(words.iter().skip(1));
-        let is_json = |word: &str| {
-            [Format::Json, Format::Ndjson].iter().any(|format| {
-                clap::ValueEnum::to_possible_value(format).is_some_and(|v| v.get_name() == word)
-            })
-        };
-        pairs.any(|(option, value)| matches!(option.as_str(), "-o" | "--output") && is_json(value))
-            || words
-                .iter()
-                .any(|w| w.strip_prefix("--output=").is_some_and(is_json))
-            || words
-                .iter()
-                .any(|w| w.strip_prefix("-o").is_some_and(is_json))
-    };
-    if error.use_stderr() && wants_json {
+    if error.use_stderr() && wants_json() {
         let text = error.to_string();
         let first = text.lines().next().unwrap_or_default();
         let sentence = first.strip_prefix("error: ").unwrap_or(first).to_owned();

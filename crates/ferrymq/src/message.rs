@@ -4,90 +4,126 @@ use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::wire;
-use ferrymq_operations::{Facts, Message, hex_dump, id_text, is_shown};
+use ferrymq_operations::{Message, hex_dump, id_text, is_shown};
 use ferrymq_types::{AccountingToken, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::layout::{document, given, time};
 use crate::structure;
 
 /// Characters of a body that a list shows.
 const PREVIEW_CHARACTERS: usize = 60;
 
 /// A message as JSON.
-#[derive(Debug, Serialize)]
-pub(crate) struct MessageDocument<'a> {
-    pub(crate) message_id: String,
-    pub(crate) jms_message_id: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) trace_id: Option<String>,
-    correl_id: String,
-    queue: &'a str,
-    qmgr: Option<&'a str>,
-    put_time: String,
-    put_appl: &'a str,
-    user: &'a str,
-    accounting_token: String,
-    appl_identity_data: &'a str,
-    put_appl_type: i32,
-    appl_origin_data: &'a str,
-    #[serde(rename = "type")]
-    message_type: String,
-    report: u32,
-    feedback: u32,
-    ccsid: u32,
-    format: &'a str,
-    persistence: &'static str,
-    priority: u32,
-    expiry_ms: Option<u64>,
-    backout_count: u32,
-    reply_to: Option<ReplyTo<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    group: Option<Group>,
-    size: usize,
-    encoding: &'static str,
-    body: Body<'a>,
-    truncated: bool,
-    properties: Properties<'a>,
-    pub(crate) dead_letter: Option<DeadLetter>,
-    trace: Option<()>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    position: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    held: Option<bool>,
+pub(crate) fn document(place: Place<'_>, message: &Message, decoding: Decoding) -> impl Serialize {
+    let (d, data) = (&message.descriptor, &message.data);
+    let (encoding, body) = match decoding {
+        Decoding::Exact => body(data, decoding),
+        Decoding::Readable => match structure::json(d, data).or_else(|| message.amqp_value()) {
+            Some(value) => ("json", Body::Structure(value)),
+            None => body(&message.body, decoding),
+        },
+    };
+    let reply_to =
+        given(&d.reply_to_queue).map(|queue| document! { queue, qmgr: &d.reply_to_queue_manager });
+    document! {
+        message_id: message.id(),
+        jms_message_id: message.jms_id(),
+        #[serde(flatten)]
+        trace_id: message.trace_id().map(|trace_id| document! { trace_id }),
+        correl_id: id_text(&d.correlation_id),
+        queue: place.queue,
+        qmgr: place.queue_manager,
+        put_time: time(d.put_time_ms),
+        put_appl: &d.put_application_name,
+        user: &d.user_identifier,
+        accounting_token: accounting_token(d),
+        appl_identity_data: &d.application_identity_data,
+        put_appl_type: d.put_application_type,
+        appl_origin_data: &d.application_origin_data,
+        #[serde(rename = "type")]
+        message_type: message_type(d.message_type),
+        report: d.report,
+        feedback: d.feedback,
+        ccsid: d.coded_character_set_id,
+        format: &d.format,
+        persistence: persistence(d),
+        priority: d.priority(),
+        expiry_ms: message.expiry_ms(),
+        backout_count: d.backout_count,
+        reply_to,
+        #[serde(flatten)]
+        group: group(d).map(|group| document! { group }),
+        size: data.len(),
+        encoding,
+        body,
+        truncated: false,
+        properties: properties(d, decoding),
+        dead_letter: dead_letter(message),
+        trace: (),
+        #[serde(flatten)]
+        position: place.position.map(|position| document! { position }),
+        #[serde(flatten)]
+        held: place.held.map(|held| document! { held }),
+    }
 }
 
-/// Where a message is in a group, or a segment in a message; only of those that are one.
-#[derive(Debug, Serialize)]
-struct Group {
-    id: String,
-    sequence: u32,
-    offset: u32,
-    flags: u32,
-    original_length: Option<u32>,
-}
-
-impl Group {
-    fn of(d: &wire::MessageDescriptor) -> Option<Self> {
-        let none = d.group_id.is_empty()
-            && d.message_sequence_number <= 1
-            && d.offset == 0
-            && d.message_flags == 0
-            && d.original_length.is_none();
-        (!none).then(|| Self {
+/// The place of a message in its group, or of a segment in its message; `None` for any other.
+fn group(d: &wire::MessageDescriptor) -> Option<impl Serialize> {
+    let is_single = d.group_id.is_empty()
+        && d.message_sequence_number <= 1
+        && d.offset == 0
+        && d.message_flags == 0
+        && d.original_length.is_none();
+    (!is_single).then(|| {
+        document! {
             id: id_text(&d.group_id),
             sequence: d.message_sequence_number,
             offset: d.offset,
             flags: d.message_flags,
             original_length: d.original_length,
-        })
+        }
+    })
+}
+
+/// The queue manager's record of a dead letter. One that another queue manager has dead-lettered may have only a header.
+fn failure_record(message: &Message) -> Option<&wire::FailureRecord> {
+    let record = message.descriptor.failure.as_ref();
+    record.filter(|record| record.current.is_some())
+}
+
+/// When a message was dead-lettered, as RFC 3339.
+pub(crate) fn dead_since(message: &Message) -> Option<String> {
+    match failure_record(message) {
+        Some(_) => Some(time(message.death.as_ref()?.time_ms)),
+        None => Some(message.header.as_ref()?.time()?.to_string()),
     }
 }
 
-#[derive(Debug, Serialize)]
-struct ReplyTo<'a> {
-    queue: &'a str,
-    qmgr: &'a str,
+/// `None` unless it is a dead letter. Without a failure record, what its header lacks is null.
+fn dead_letter(message: &Message) -> Option<impl Serialize> {
+    let (death, record) = (message.death.as_ref()?, failure_record(message));
+    let recorded = |text| record.and(given(text));
+    Some(document! {
+        reason: ReasonCode::new(death.reason).name(),
+        mqrc: death.reason,
+        origin_queue: &death.queue,
+        origin_qmgr: &death.queue_manager,
+        #[serde(flatten)]
+        facts: &message.facts,
+        format: message.format(),
+        ccsid: message.representation().coded_character_set_id,
+        channel: death.by.strip_prefix("channel ").and_then(recorded),
+        time: dead_since(message),
+        attempts: record.map(|_| death.failed),
+        cause: recorded(&death.cause),
+        cause_hash: record.map(|_| format!("{:016x}", death.cause_hash)),
+        last_consumer: recorded(&death.last_consumer),
+        by: recorded(&death.by),
+        total_failed: record.map(|record| record.total_failed),
+        redrives: record.map(|record| record.redrive_count),
+    })
 }
 
 /// Message properties by name: numbers, booleans, strings, null; byte strings in hex digits.
@@ -110,66 +146,6 @@ fn properties(descriptor: &wire::MessageDescriptor, decoding: Decoding) -> Prope
         (property.name.as_str(), value)
     });
     named.collect()
-}
-
-/// How the message came to a queue for failed ones: what its queue manager keeps of it, or, where it keeps nothing since another
-/// one put it there, what the dead-letter header says. What that has no field for is null.
-#[derive(Debug, Serialize)]
-pub(crate) struct DeadLetter {
-    reason: Option<&'static str>,
-    pub(crate) mqrc: u32,
-    pub(crate) origin_queue: String,
-    pub(crate) origin_qmgr: String,
-    #[serde(flatten)]
-    pub(crate) facts: Facts,
-    /// Of the body, behind any dead-letter header.
-    format: String,
-    ccsid: u32,
-    channel: Option<String>,
-    pub(crate) time: Option<String>,
-    attempts: Option<u32>,
-    pub(crate) cause: Option<String>,
-    /// The same for causes that are alike, 16 hexadecimal digits.
-    cause_hash: Option<String>,
-    last_consumer: Option<String>,
-    by: Option<String>,
-    total_failed: Option<u32>,
-    redrives: Option<u32>,
-}
-
-impl DeadLetter {
-    /// `None` if it did not fail, or was sent on its way again.
-    fn of(message: &Message) -> Option<Self> {
-        let death = message.death.as_ref()?;
-        let record = message
-            .descriptor
-            .failure
-            .as_ref()
-            .filter(|record| record.current.is_some());
-        let recorded = |text: &str| (record.is_some() && !text.is_empty()).then(|| text.to_owned());
-        let time = match record {
-            Some(_) => Some(Timestamp::from_millis(death.time_ms)),
-            None => message.header.as_ref()?.time(),
-        };
-        Some(Self {
-            reason: ReasonCode::new(death.reason).name(),
-            mqrc: death.reason,
-            origin_queue: death.queue.clone(),
-            origin_qmgr: death.queue_manager.clone(),
-            facts: message.facts.clone(),
-            format: message.format().to_owned(),
-            ccsid: message.representation().coded_character_set_id,
-            channel: death.by.strip_prefix("channel ").and_then(recorded),
-            time: time.map(|time| time.to_string()),
-            attempts: record.map(|_| death.failed),
-            cause: recorded(&death.cause),
-            cause_hash: record.map(|_| format!("{:016x}", death.cause_hash)),
-            last_consumer: recorded(&death.last_consumer),
-            by: recorded(&death.by),
-            total_failed: record.map(|record| record.total_failed),
-            redrives: record.map(|record| record.redrive_count),
-        })
-    }
 }
 
 #[derive(Debug, Serialize)]
@@ -199,60 +175,6 @@ pub(crate) struct Place<'a> {
     pub(crate) held: Option<bool>,
 }
 
-impl<'a> MessageDocument<'a> {
-    pub(crate) fn new(place: Place<'a>, message: &'a Message, decoding: Decoding) -> Self {
-        let (descriptor, data) = (&message.descriptor, &message.data);
-        let (encoding, body) = match decoding {
-            Decoding::Exact => body(data, decoding),
-            Decoding::Readable => {
-                match structure::json(descriptor, data).or_else(|| message.amqp_value()) {
-                    Some(said) => ("json", Body::Structure(said)),
-                    None => body(&message.body, decoding),
-                }
-            }
-        };
-        let reply_to = (!descriptor.reply_to_queue.is_empty()).then(|| ReplyTo {
-            queue: &descriptor.reply_to_queue,
-            qmgr: &descriptor.reply_to_queue_manager,
-        });
-        Self {
-            message_id: message.id(),
-            jms_message_id: message.jms_id(),
-            trace_id: message.trace_id(),
-            correl_id: id_text(&descriptor.correlation_id),
-            queue: place.queue,
-            qmgr: place.queue_manager,
-            put_time: put_time(descriptor),
-            put_appl: &descriptor.put_application_name,
-            user: &descriptor.user_identifier,
-            accounting_token: accounting_token(descriptor),
-            appl_identity_data: &descriptor.application_identity_data,
-            put_appl_type: descriptor.put_application_type,
-            appl_origin_data: &descriptor.application_origin_data,
-            message_type: message_type(descriptor.message_type),
-            report: descriptor.report,
-            feedback: descriptor.feedback,
-            ccsid: descriptor.coded_character_set_id,
-            format: &descriptor.format,
-            persistence: persistence(descriptor),
-            priority: descriptor.priority.unwrap_or(0),
-            expiry_ms: message.expiry_ms(),
-            backout_count: descriptor.backout_count,
-            reply_to,
-            group: Group::of(descriptor),
-            size: data.len(),
-            encoding,
-            body,
-            truncated: false,
-            properties: properties(descriptor, decoding),
-            dead_letter: DeadLetter::of(message),
-            trace: None,
-            position: place.position,
-            held: place.held,
-        }
-    }
-}
-
 fn body(data: &[u8], decoding: Decoding) -> (&'static str, Body<'_>) {
     let Ok(text) = core::str::from_utf8(data) else {
         return ("base64", Body::Base64(BASE64_STANDARD.encode(data)));
@@ -271,10 +193,6 @@ fn accounting_token(descriptor: &wire::MessageDescriptor) -> String {
     AccountingToken::from_slice(&descriptor.accounting_token)
         .unwrap_or_default()
         .to_string()
-}
-
-fn put_time(descriptor: &wire::MessageDescriptor) -> String {
-    Timestamp::from_millis(descriptor.put_time_ms).to_string()
 }
 
 fn persistence(descriptor: &wire::MessageDescriptor) -> &'static str {
@@ -328,7 +246,7 @@ pub(crate) fn row(position: u64, message: &Message) -> Vec<String> {
     vec![
         position.to_string(),
         message.id(),
-        put_time(d),
+        time(d.put_time_ms),
         persistence(d).to_owned(),
         d.priority.unwrap_or(0).to_string(),
         data.len().to_string(),
@@ -486,7 +404,7 @@ pub(crate) mod tests {
             ..Place::default()
         };
         let message = message(descriptor, data);
-        serde_json::to_value(MessageDocument::new(place, &message, decoding)).unwrap()
+        serde_json::to_value(super::document(place, &message, decoding)).unwrap()
     }
 
     #[test]
@@ -519,7 +437,7 @@ pub(crate) mod tests {
     fn a_body_is_json_text_or_base64() {
         let check = |data: &'static [u8], decoding, encoding: &str, body: &str| {
             let message = message(&descriptor(), &Bytes::from_static(data));
-            let document = MessageDocument::new(Place::default(), &message, decoding);
+            let document = super::document(Place::default(), &message, decoding);
             let line = serde_json::to_string(&document).unwrap();
             let expected = format!(r#""encoding":"{encoding}","body":{body},"#);
             assert!(line.contains(&expected), "{line} has no {expected}");

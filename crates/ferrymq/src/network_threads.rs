@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::path::Path;
 
-use ferrymq_qmgr::config::NodeConfig;
+use ferrymq_runtime::config::NodeConfig;
 
 use crate::failure::Failure;
 
@@ -21,7 +21,7 @@ impl NetworkThreads {
         // The node reads the file again, which a pipe does not allow, and reports its errors.
         let config = config.filter(|path| path.is_file());
         let config = config.and_then(|path| NodeConfig::load(path).ok());
-        let most = ferrymq_qmgr::network_threads_max(config.as_ref());
+        let most = ferrymq_runtime::memory::network_threads_max(config.as_ref());
         let allowed = match (variable("FERRYMQ_NETWORK_THREADS")?, variable(TOKIO)?) {
             (Some(count), _) => count,
             (None, Some(count)) => return Ok(Self::Pool(count.min(most))),

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::cli::{Color, Format, GlobalOptions};
 use crate::failure::Failure;
+use crate::layout::Table;
 use crate::printable::{printable, printable_lines};
 
 /// The answer (stdout) and the remarks (stderr) of a command.
@@ -166,6 +167,12 @@ impl Output {
         let mut stderr = io::stderr();
         // Where nobody reads, nothing can be said about it either.
         drop(write!(stderr, "{text}").and_then(|()| stderr.flush()));
+    }
+}
+
+impl Table {
+    pub(crate) fn print(&self, output: &mut Output) -> Result<(), Failure> {
+        output.table(&self.heading, &self.rows)
     }
 }
 

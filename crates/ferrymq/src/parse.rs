@@ -5,7 +5,7 @@ use core::str::FromStr;
 use std::time::Duration;
 
 use ferrymq_operations::{InvalidValue, origin_selector, parse_id};
-use ferrymq_qmgr::config::{ByteSize, Interval};
+use ferrymq_runtime::config::{ByteSize, Interval};
 use ferrymq_types::{MessageId, NameError, QueueManagerName, QueueName, ReasonCode, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

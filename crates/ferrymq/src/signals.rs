@@ -3,8 +3,8 @@
 //! Linux applies no default action to process 1, as in a container, so no command may rely on one. A thread of its own waits for the
 //! signals, because a command may block: on a prompt, a pipe, or the files of a backup.
 
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -18,11 +18,16 @@ use crate::failure::Exit;
 const NOTICE_WAIT: Duration = Duration::from_secs(1);
 
 static SIGNALLED: LazyLock<CancellationToken> = LazyLock::new(CancellationToken::new);
+/// Set by the signal handler itself, so before [`SIGNALLED`].
+static ARRIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 static STOPS_BY_ITSELF: AtomicBool = AtomicBool::new(false);
 
 /// Handles both signals until the process ends.
 pub(crate) fn watch() -> io::Result<()> {
     let mut signals = Signals::new([SIGINT, SIGTERM])?;
+    for signal in [SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&ARRIVED))?;
+    }
     let wait = move || {
         signals.forever().next();
         SIGNALLED.cancel();
@@ -34,6 +39,11 @@ pub(crate) fn watch() -> io::Result<()> {
     };
     let thread = thread::Builder::new().name("signals".to_owned());
     thread.spawn(wait).map(drop)
+}
+
+/// Whether a signal has arrived, even if [`interrupted`] has not completed yet.
+pub(crate) fn has_arrived() -> bool {
+    ARRIVED.load(Ordering::SeqCst)
 }
 
 /// Completes at a signal. The caller then ends the command, and has time to clean up.

@@ -8,8 +8,8 @@ use ferrymq_tests::amqp::{Endpoint, Library, StockClient, run};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::skip::skipped;
 
-const SEEDS: &str = "1-8";
-const IMPORT_SEEDS: &str = "1-2";
+const SEEDS: &str = "1-4";
+const IMPORT_SEEDS: &str = "1";
 
 /// As in `ferrymq dev`, queues are created on first use, and JMS groups keep their order.
 const OBJECTS: [&str; 5] = [

@@ -5,9 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use ferrymq_objects::{
-    AmqpChannel, KeptKind, ObjectKind, channel_rule_attributes, queue_manager_attributes,
-};
+use ferrymq_objects::{KeptKind, ObjectKind, channel_rule_attributes, queue_manager_attributes};
 use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::put_to;
@@ -32,11 +30,6 @@ fn every_attribute_has_a_row() {
         .map(|spec| ("QMGR", spec))
         .collect();
     specs.extend(channel_rule_attributes(None).map(|spec| ("CHLAUTH", spec)));
-    specs.extend(
-        AmqpChannel::attributes()
-            .into_iter()
-            .map(|spec| ("CHANNEL", spec)),
-    );
     for kind in ObjectKind::ALL {
         if kind.is_channel()
             || matches!(

@@ -24,6 +24,10 @@ fn claims(changes: &Value) -> Value {
     claims
 }
 
+fn p256_key() -> KeyPair {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key")
+}
+
 fn bearer(key: &KeyPair, changes: &Value) -> String {
     let key = EncodingKey::from_ec_pem(key.serialize_pem().as_bytes()).expect("an EC key");
     format!(
@@ -43,7 +47,7 @@ fn key_set(key: &KeyPair) -> String {
 async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     let nodes = Nodes::prepare(1, false).await;
     nodes.expect_logged(&["FMQ9305E"]);
-    let [pem, old, new] = [(); 3].map(|()| KeyPair::generate().unwrap());
+    let [pem, old, new] = [(); 3].map(|()| p256_key());
     nodes.configure(1, "auth", CONFIG);
     std::fs::write(nodes.path("jwks.json"), key_set(&old)).unwrap();
     std::fs::write(nodes.path("idp.pem"), pem.serialize_pem()).unwrap();
@@ -132,7 +136,7 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
 #[tokio::test]
 async fn regression_every_token_user_can_be_authorised_and_locked_out_but_takes_over_no_account() {
     let nodes = Nodes::prepare(1, false).await;
-    let key = KeyPair::generate().unwrap();
+    let key = p256_key();
     nodes.configure(1, "auth", CONFIG);
     std::fs::write(nodes.path("jwks.json"), key_set(&key)).unwrap();
     std::fs::write(nodes.path("idp.pem"), key.public_key_pem()).unwrap();

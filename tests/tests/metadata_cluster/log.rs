@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::{LazyLock, Mutex};
 
-use ferrymq_metadata::consensus::raft_log_filter;
+use ferrymq_raft::consensus::raft_log_filter;
 use ferrymq_tests::warnings::Warnings;
 use tokio::runtime::{Handle, Id};
 

@@ -14,14 +14,14 @@ use ferrymq_metadata::{
 };
 use ferrymq_objects::{Action, AttributeValue, Command, Definitions, ObjectKind};
 use ferrymq_store::StoreError;
-use ferrymq_store_rocksdb::{Durability, Kv, KvBatch, RocksOptions};
+use ferrymq_store_rocksdb::Kv;
 use ferrymq_tests::cluster::private_address;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, NODE_STOPS};
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_tls::{ClientVerification, RevocationPolicy, ServerRule, TlsFiles, TlsReloader};
 use ferrymq_transport::{
     Listener, ListenerHandle, ListenerSecurity, PeerInfo, ServerLimits, Target, connect,
-    server_builder,
+    listener_server,
 };
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 use tonic::transport::Channel;
@@ -30,25 +30,17 @@ use crate::metadata_cluster::log::Log;
 
 /// Long enough for any machine: a test that waits so long has failed.
 pub(crate) const LONG: Duration = Duration::from_secs(60);
-pub(crate) const TABLE: &str = "definitions";
 
 #[derive(Debug)]
 pub(crate) struct RocksState(Kv);
 
 impl StateStore for RocksState {
     fn scan(&self, visit: &mut VisitRow<'_>) -> Result<(), StoreError> {
-        self.0.scan(TABLE, &[], None, visit)
+        self.0.scan(visit)
     }
 
     fn write(&self, batch: StateBatch) -> Result<(), StoreError> {
-        let mut out = KvBatch::new();
-        for key in &batch.deletes {
-            out.delete(TABLE, key);
-        }
-        for (key, value) in &batch.puts {
-            out.put(TABLE, key, value);
-        }
-        self.0.write(&out, Durability::Synced)
+        self.0.write(&batch.deletes, &batch.puts)
     }
 }
 
@@ -60,7 +52,7 @@ pub(crate) fn open_stores(directory: &Path) -> (Journal<OsDisk>, Arc<RocksState>
         ..JournalOptions::DEFAULTS
     };
     let log = Journal::open_directory(&directory.join("log"), options).unwrap();
-    let kv = Kv::open(&directory.join("state"), &[TABLE], RocksOptions::default()).unwrap();
+    let kv = Kv::open(&directory.join("state"), "definitions").unwrap();
     (log, Arc::new(RocksState(kv)))
 }
 
@@ -307,7 +299,7 @@ impl Cluster {
         let (log, state) = open_stores(&self.directory(id));
         let peers = Arc::clone(&network) as Arc<dyn PeerNetwork>;
         let metadata = Metadata::open(config, log, state, peers).await.unwrap();
-        let router = server_builder(&ServerLimits::default()).add_service(metadata.service());
+        let router = listener_server(&ServerLimits::default()).add_service(metadata.service());
         let node = Node {
             listener: listener.start(router),
             metadata,

@@ -201,6 +201,7 @@ fn every_cited_rule_and_invariant_is_stated() {
     let mut cited = BTreeMap::new();
     for (directory, extension) in [
         ("crates", "rs"),
+        ("tests/sim", "rs"),
         ("tests/src", "rs"),
         ("tests/tests", "rs"),
         ("proto", "proto"),

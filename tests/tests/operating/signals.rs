@@ -49,3 +49,28 @@ fn regression_every_command_obeys_both_signals_as_process_1() {
     "#;
     shell::run(&Home::new(), script);
 }
+
+#[test]
+fn regression_a_command_that_is_stopped_together_with_its_node_exits_with_130() {
+    let script = r#"
+        printf 'node = { name = "n", data_dir = "data", qmgrs = ["QM1"] }\nlisten.mq = "%s:1414"\n' $host >n.toml
+        printf 'storage = { segment = "8MiB", journal = "64MiB" }\n' >>n.toml
+        ferrymq serve --config n.toml >node.out & node=$!
+        eventually 'grep listens node.out'
+        export FERRYMQ_URL=http://$host:1414
+        ferrymq mqsc -e 'DEFINE QLOCAL(Q)'
+        ferrymq get Q --wait 5m --reconnect no & get=$!
+        eventually 'ferrymq mqsc -e "DISPLAY CONN(*) ALL" | grep "APPLTAG(ferrymq)"'
+
+        # It continues with both the signal and the closed connection.
+        kill -STOP $get
+        kill -KILL $node
+        wait $node || true
+        kill -TERM $get
+        kill -CONT $get
+        status=0
+        wait $get || status=$?
+        test $status = 130
+    "#;
+    shell::run(&Home::new(), script);
+}

@@ -1,16 +1,19 @@
 //! Status, switch and recovery report no more than is true, and a node that joins again gets its replicas back.
 
+use std::collections::VecDeque;
 use std::fs;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
+use ferrymq_proto::status::CallError;
 use ferrymq_tests::command_line::{Home, assert_has, check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
+use ferrymq_types::ReasonCode;
 use serde_json::Value;
+use tokio::sync::Mutex;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
@@ -173,24 +176,19 @@ async fn regression_a_node_with_old_definitions_is_not_counted_and_not_switched_
     assert!(!group.nodes.logged(3).contains("FMQ9855E"));
 }
 
-/// Reports a queue manager without a majority once, and never answers again.
-#[derive(Default)]
-struct AnswersOnce(AtomicBool);
+/// Gives these answers, and never answers again.
+struct Answers(Mutex<VecDeque<Result<Vec<pb::ReplicaSet>, Status>>>);
 
 #[tonic::async_trait]
-impl Replication for AnswersOnce {
+impl Replication for Answers {
     async fn list_replicas(
         &self,
         _: Request<pb::ListReplicasRequest>,
     ) -> Result<Response<pb::ListReplicasResponse>, Status> {
-        if self.0.swap(true, Ordering::Relaxed) {
-            std::future::pending::<()>().await;
-        }
-        let replica_sets = vec![pb::ReplicaSet {
-            queue_manager: "QM1".into(),
-            ..pb::ReplicaSet::default()
-        }];
-        Ok(Response::new(pb::ListReplicasResponse { replica_sets }))
+        let Some(answer) = self.0.lock().await.pop_front() else {
+            return std::future::pending().await;
+        };
+        answer.map(|replica_sets| Response::new(pb::ListReplicasResponse { replica_sets }))
     }
 
     async fn switch_active(
@@ -222,13 +220,28 @@ impl Replication for AnswersOnce {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn regression_a_wait_that_times_out_during_a_call_prints_the_last_problems() {
+/// Checks that `replica status --wait` outlasts `answers`, and then times out with the problem of a group without a majority.
+fn check_wait_after(mut answers: Vec<Result<Vec<pb::ReplicaSet>, Status>>) {
+    answers.push(Ok(vec![pb::ReplicaSet {
+        queue_manager: "QM1".into(),
+        ..pb::ReplicaSet::default()
+    }]));
     let incoming = TcpIncoming::bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let url = format!("--url=http://{}", incoming.local_addr().unwrap());
-    let service = ReplicationServer::new(AnswersOnce::default());
+    let service = ReplicationServer::new(Answers(Mutex::new(answers.into())));
     tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(service, incoming));
     let output = Home::new().run(&["replica", "status", "--wait", "--timeout=8s", &url]);
     let (_, error) = check(&output, 7);
     assert!(error.contains("QM1 has no active replica"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_wait_that_times_out_during_a_call_prints_the_last_problems() {
+    check_wait_after(vec![]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_wait_lasts_until_a_new_cluster_has_replicas() {
+    let unknown = CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
+    check_wait_after(vec![Err(unknown.to_status()), Ok(vec![])]);
 }

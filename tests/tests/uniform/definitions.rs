@@ -129,7 +129,7 @@ async fn an_automatic_channel_admits_only_members() {
         let connection = ferrymq_transport::connect(&targets, Some(&tls), PATIENCE).await;
         let mut channel = pb::channel_client::ChannelClient::new(connection.unwrap().channel());
         let ping = pb::PingRequest {
-            version: ferrymq_channel::PROTOCOL_VERSION,
+            version: 1,
             channel: "UC.QM1".into(),
             queue_manager: caller.into(),
             ..pb::PingRequest::default()

@@ -1,45 +1,38 @@
 //! The server CPU that authority records add to a put.
 
-use std::path::Path;
-
+use ferrymq_launcher::{CHANNEL, Layout, Result, median};
 use serde_json::{Value, json};
 
-use super::Plan;
-use super::server::{Server, channel, with_certificates};
+use super::Bench;
+use super::load::{deep_queues, load};
 
 const MESSAGES: u64 = 400_000;
 const RECORDS: usize = 1_000;
 const QUEUE: &str = "BENCH.AUTHORITY";
 /// Non-persistent puts are the cheapest, so they show the check most clearly.
-const LOAD: &[&str] = &["put", "--nonpersistent", "--size", "64"];
+const LOAD: &str = "put --nonpersistent --size 64";
 
 /// Runs the same load with `AUTHREC(DISABLED)` and `AUTHREC(ENABLED)` in turn, and prints the median ratio of the pairs.
-pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let server = Server::with_tls(&with_certificates(binary, directory)?)?;
-    server.mqsc(&objects())?;
-    let cpu_us = |setting: &str| {
-        server.mqsc(&format!(
-            "CLEAR QLOCAL({QUEUE})\nALTER QMGR AUTHREC({setting})\n"
+pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
+    let cluster = bench.cluster("", Layout::Separate(1))?.tls().start()?;
+    let node = &cluster.nodes[0];
+    node.mqsc(&objects())?;
+    let cpu_us = |setting: &str| -> Result<f64> {
+        node.mqsc(&format!(
+            "CLEAR QLOCAL({QUEUE})\nALTER QMGR AUTHREC({setting})"
         ))?;
-        server
-            .bench(QUEUE, MESSAGES / plan.shorter.max(1), LOAD)
-            .map(|sample| sample.server_us)
+        Ok(load(node, QUEUE, bench.messages(MESSAGES), LOAD)?.server_us)
     };
     // Warms the server up.
     cpu_us("ENABLED")?;
-    let mut ratios = Vec::new();
-    for _ in 0..plan.runs.max(1) {
+    let mut ratios = bench.repeat(|| {
         // This order cancels a steady drift of the machine's speed.
-        let (before, first, second, after) = (
-            cpu_us("DISABLED")?,
-            cpu_us("ENABLED")?,
-            cpu_us("ENABLED")?,
-            cpu_us("DISABLED")?,
-        );
-        ratios.push((first + second) / (before + after));
-    }
+        let before = cpu_us("DISABLED")?;
+        let enabled = cpu_us("ENABLED")? + cpu_us("ENABLED")?;
+        Ok(enabled / (before + cpu_us("DISABLED")?))
+    })?;
     ratios.sort_by(f64::total_cmp);
-    let median = ratios[ratios.len() / 2];
+    let median = median(ratios.clone());
     println!(
         "server CPU per put with {RECORDS} authority records, against none: {median:.3} (target <=1.010; runs {ratios:.3?})"
     );
@@ -53,10 +46,9 @@ fn objects() -> String {
         )
     };
     let mut script = format!(
-        "{} MCAUSER('load')\nDEFINE QLOCAL({QUEUE}) REPLACE MAXDEPTH(999999999)\n\
-         SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('load') AUTHADD(CONNECT,INQ)\n",
-        channel().trim_end()
+        "ALTER CHANNEL({CHANNEL}) CHLTYPE(SVRCONN) MCAUSER('load')\n\
+         SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('load') AUTHADD(CONNECT,INQ)\n"
     );
     script.extend((1..RECORDS).map(|number| grant(&format!("OTHER{number}"))));
-    script + &grant("BENCH")
+    script + &grant("BENCH") + &deep_queues([QUEUE])
 }

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::{Cluster, MIB, Node, Result, disk_bytes, float};
 use serde_json::{Value, json};
 
-use super::nodes::Nodes;
-
-pub(super) const MIB: f64 = 1024.0 * 1024.0;
+use super::Bench;
 
 /// Background work of the last change ends within this time, and an idle store gives its space back.
 pub(super) const SETTLING: Duration = Duration::from_secs(25);
@@ -33,42 +31,30 @@ const COLUMNS: [(&str, &str); 7] = [
 pub(super) struct Footprint([f64; COLUMNS.len()]);
 
 impl Footprint {
-    /// Lets the nodes settle and measures each. `shorter` divides the times.
-    pub(super) fn of_idle(nodes: &Nodes, shorter: u64) -> Result<Vec<Self>, String> {
-        let shorter = u32::try_from(shorter).unwrap_or(u32::MAX);
-        std::thread::sleep(SETTLING / shorter);
-        let cpu = || Vec::from_iter(nodes.servers().iter().map(super::Server::cpu));
+    /// Lets the nodes settle and measures each. `--shorter` divides the times.
+    pub(super) fn of_idle(bench: &Bench<'_>, cluster: &Cluster) -> Result<Vec<Self>> {
+        std::thread::sleep(SETTLING.div_f64(float(bench.plan.shorter)));
+        let cpu = || Vec::from_iter(cluster.nodes.iter().map(Node::cpu_seconds));
         let (start, before) = (Instant::now(), cpu());
-        std::thread::sleep(WINDOW / shorter);
+        std::thread::sleep(WINDOW.div_f64(float(bench.plan.shorter)));
         let (after, seconds) = (cpu(), start.elapsed().as_secs_f64());
         let established = established_sockets()?;
-        let servers = nodes.servers().iter().enumerate();
-        servers
-            .map(|(node, server)| {
-                let process = format!("/proc/{}", server.id());
-                let status = read(&format!("{process}/status"))?;
-                let field = |name: &str| {
-                    let mut words = status.split_whitespace().skip_while(|word| *word != name);
-                    let value = words.nth(1).and_then(|word| word.parse::<f64>().ok());
-                    value
-                        .ok_or_else(|| format!("{process}/status lacks {name} the node has exited"))
-                };
-                let files = fs::read_dir(format!("{process}/fd")).map_err(|e| e.to_string())?;
-                let files = Vec::from_iter(files.flatten().flat_map(|f| fs::read_link(f.path())));
-                let is_connection = |file: &&std::path::PathBuf| {
-                    file.to_str().is_some_and(|name| established.contains(name))
-                };
-                Ok(Self([
-                    field("VmRSS:")? / 1024.0,
-                    field("RssAnon:")? / 1024.0,
-                    field("Threads:")?,
-                    real(files.len()),
-                    real(files.iter().filter(is_connection).count()),
-                    disk_mebibytes(&nodes.data_directory(node)),
-                    (after[node] - before[node]) / seconds * 100.0,
-                ]))
-            })
-            .collect()
+        let measure = |(index, node): (usize, &Node)| {
+            let process = node.process();
+            let files = fs::read_dir(format!("/proc/{}/fd", process.id()));
+            let files = files.map_err(|e| e.to_string())?.flatten();
+            let files = Vec::from_iter(files.flat_map(|file| fs::read_link(file.path())));
+            Ok(Self([
+                process.resident_bytes()? / MIB,
+                process.status("RssAnon")? / 1024.0,
+                process.status("Threads")?,
+                float(files.len()),
+                float(files.iter().filter(|it| established.contains(*it)).count()),
+                disk_bytes(&node.data()) / MIB,
+                (after[index] - before[index]) / seconds * 100.0,
+            ]))
+        };
+        cluster.nodes.iter().enumerate().map(measure).collect()
     }
 
     pub(super) fn sum(all: &[Self]) -> Self {
@@ -76,7 +62,7 @@ impl Footprint {
     }
 
     pub(super) fn mean(all: &[Self]) -> Self {
-        Self::sum(all).more_than(Self::default(), real(all.len()))
+        Self::sum(all).more_than(Self::default(), float(all.len()))
     }
 
     pub(super) fn highest(all: &[Self]) -> Self {
@@ -97,7 +83,7 @@ impl Footprint {
 }
 
 /// Prints footprints as they are measured, and collects them.
-pub(super) struct Table(Value);
+pub(super) struct Table(pub(super) Value);
 
 impl Table {
     pub(super) fn new() -> Self {
@@ -112,35 +98,15 @@ impl Table {
         let keys = COLUMNS.iter().map(|(key, _)| *key);
         self.0[name] = keys.zip(footprint.0).collect();
     }
-
-    pub(super) fn document(self) -> Value {
-        self.0
-    }
-}
-
-#[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-pub(super) fn real(count: impl TryInto<u64>) -> f64 {
-    count.try_into().unwrap_or(u64::MAX) as f64
-}
-
-/// The space that a directory takes, as `du` counts it. Files that vanish meanwhile take none.
-pub(super) fn disk_mebibytes(path: &Path) -> f64 {
-    let own = fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512);
-    let entries = fs::read_dir(path).into_iter().flatten().flatten();
-    real(own) / MIB + entries.map(|e| disk_mebibytes(&e.path())).sum::<f64>()
-}
-
-fn read(path: &str) -> Result<String, String> {
-    fs::read_to_string(path).map_err(|e| format!("{path}: {e}"))
 }
 
 /// The established TCP connections, named as the links in `/proc/PID/fd` name them.
-fn established_sockets() -> Result<BTreeSet<String>, String> {
-    let table = read("/proc/net/tcp")?;
+fn established_sockets() -> Result<BTreeSet<PathBuf>> {
+    let table = fs::read_to_string("/proc/net/tcp").map_err(|e| format!("/proc/net/tcp: {e}"))?;
     let sockets = table.lines().filter_map(|line| {
         let fields = Vec::from_iter(line.split_whitespace());
         let (state, inode) = (fields.get(3)?, fields.get(9)?);
-        (*state == "01").then(|| format!("socket:[{inode}]"))
+        (*state == "01").then(|| format!("socket:[{inode}]").into())
     });
     Ok(sockets.collect())
 }

@@ -2,53 +2,45 @@
 
 use std::path::Path;
 
+use ferrymq_launcher::{Layout, MIB, Result, disk_bytes};
 use serde_json::{Value, json};
 
-use super::footprint::{SETTLING, disk_mebibytes};
-use super::nodes::{Nodes, numbered};
-use super::server::{QMGR, Sample, Server, channel};
-use super::{Plan, median};
+use super::footprint::SETTLING;
+use super::load::{deep_queues, load, wait_in_sync, wait_until_idle};
+use super::{Bench, medians};
 
-const DEFINE: &str = "DEFINE QLOCAL(LOAD) REPLACE MAXDEPTH(999999999)\n";
-
-/// Name, window and messages. A put that is synced alone takes a block of 4 KiB.
+/// Name, workload and messages. A put that is synced alone takes a block of 4 KiB.
 const LOADS: [(&str, &str, u64); 3] = [
-    ("window 1, within the first segment", "1", 7_000),
-    ("window 1, into the third segment", "1", 40_000),
-    ("window 64, into the fourth segment", "64", 160_000),
+    (
+        "window 1, within the first segment",
+        "put --window 1",
+        7_000,
+    ),
+    ("window 1, into the third segment", "put --window 1", 40_000),
+    (
+        "window 64, into the fourth segment",
+        "put --window 64",
+        160_000,
+    ),
 ];
 
-pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    Ok(json!({
-        "growth": growth(binary, directory, plan)?,
-        "idle_mib": idle_disk(binary, directory, plan)?,
-    }))
+pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
+    Ok(json!({ "growth": growth(bench)?, "idle_mib": idle_disk(bench)? }))
 }
 
 /// Each run has a new node. The baseline, if there is one, takes turns with the binary.
-fn growth(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
+fn growth(bench: &Bench<'_>) -> Result<Value> {
     println!("puts to a new journal (wanted: p99.9 no higher than the baseline's)");
-    let mut binaries = vec![("ours", binary)];
-    binaries.extend(plan.baseline.as_deref().map(|path| ("baseline", path)));
+    let mut binaries = vec![("ours", bench.binary)];
+    binaries.extend(bench.plan.baseline.as_deref().map(|it| ("baseline", it)));
     let mut document = json!({});
-    for (load, window, messages) in LOADS {
-        let mut samples = vec![Vec::new(); binaries.len()];
-        for _ in 0..plan.runs {
-            for ((_, binary), samples) in binaries.iter().zip(&mut samples) {
-                let directory = directory.join("growth");
-                samples.push(first_puts(
-                    binary,
-                    &directory,
-                    window,
-                    messages / plan.shorter,
-                )?);
-                std::fs::remove_dir_all(&directory).map_err(|e| e.to_string())?;
-            }
-        }
-        for ((name, _), samples) in binaries.iter().zip(&samples) {
-            let of = |f: fn(&Sample) -> f64| median(samples, f);
-            let (rate, p50, p99, p999) =
-                (of(|s| s.rate), of(|s| s.p50), of(|s| s.p99), of(|s| s.p999));
+    for (load, workload, messages) in LOADS {
+        let turn =
+            |(_, binary): &(_, &Path)| first_puts(&Bench { binary, ..*bench }, workload, messages);
+        let rounds: Vec<Vec<_>> = bench.repeat(|| binaries.iter().map(turn).collect())?;
+        for (index, (name, _)) in binaries.iter().enumerate() {
+            let [rate, p50, p99, p999] =
+                medians(&Vec::from_iter(rounds.iter().map(|it| it[index])));
             println!(
                 "{load:<36} {name:<9} {rate:>7.0}/s   p50 {p50:>6.0} us   p99 {p99:>6.0} us   p99.9 {p999:>6.0} us"
             );
@@ -59,38 +51,39 @@ fn growth(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String>
     Ok(document)
 }
 
-fn first_puts(
-    binary: &Path,
-    directory: &Path,
-    window: &str,
-    messages: u64,
-) -> Result<Sample, String> {
-    let server = Server::plain(binary, directory)?;
-    server.mqsc(DEFINE)?;
-    server.wait_until_idle();
-    server.bench("LOAD", messages, &["put", "--window", window])
+/// The rate and three percentiles of the latency.
+fn first_puts(bench: &Bench<'_>, workload: &str, messages: u64) -> Result<[f64; 4]> {
+    let node = bench
+        .cluster("growth", Layout::Separate(1))?
+        .start()?
+        .nodes
+        .remove(0);
+    node.mqsc(&deep_queues(["LOAD"]))?;
+    wait_until_idle(&node);
+    let puts = load(&node, "LOAD", bench.messages(messages), workload)?;
+    drop(node);
+    std::fs::remove_dir_all(bench.directory.join("growth")).map_err(|e| e.to_string())?;
+    Ok([puts.rate, puts.p50, puts.p99, puts.p999])
 }
 
 /// `QM1` is a single copy on the first node, and `QM2` has a replica there.
-fn idle_disk(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let nodes = Nodes::start(binary, directory, numbered(1), "")?;
-    let qmgrs = [(0, QMGR), (1, "QM2")];
-    for (node, qmgr) in qmgrs {
-        nodes.servers()[node].mqsc_at(qmgr, &format!("{}{DEFINE}", channel()))?;
-    }
-    nodes.servers()[1].mqsc_at("QM2", "ALTER QMGR REPLICAS(n2,n1,n3)\n")?;
-    nodes.wait_in_sync()?;
+fn idle_disk(bench: &Bench<'_>) -> Result<Value> {
+    let cluster = bench.cluster("idle", Layout::Joined(1))?.start()?;
+    let (nodes, define) = (&cluster.nodes[..2], deep_queues(["LOAD"]));
+    nodes[0].mqsc(&define)?;
+    nodes[1].mqsc(&(define + "ALTER QMGR REPLICAS(node2,node1,node3)"))?;
+    wait_in_sync(&cluster)?;
     let mut document = json!({});
     let mut show = |when: &str| {
-        let stores = nodes.data_directory(0).join("qmgrs");
-        let [single, replica] = qmgrs.map(|(_, qmgr)| disk_mebibytes(&stores.join(qmgr)));
+        let stores = nodes[0].data().join("qmgrs");
+        let [single, replica] = ["QM1", "QM2"].map(|qmgr| disk_bytes(&stores.join(qmgr)) / MIB);
         println!("disk {when:<28} single copy {single:>6.1} MiB   replica {replica:>6.1} MiB");
         document[when] = json!({ "single": single, "replica": replica });
     };
     show("when new");
-    for (node, qmgr) in qmgrs {
-        let load = ["putget", "--verify", "-m", qmgr];
-        nodes.servers()[node].bench("LOAD", 400_000 / plan.shorter, &load)?;
+    for node in nodes {
+        let workload = format!("putget --verify -m {}", node.qmgrs[0]);
+        load(node, "LOAD", bench.messages(400_000), &workload)?;
     }
     show("after put and get");
     std::thread::sleep(SETTLING);

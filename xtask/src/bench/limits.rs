@@ -7,9 +7,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::{Result, float};
 use serde_json::{Value, json};
 
-use super::middle;
+use super::Bench;
 
 /// Length of the file that is written round and round.
 const FILE_LENGTH: usize = 64 << 20;
@@ -23,23 +24,20 @@ const TIME: Duration = Duration::from_millis(500);
 /// A message of the load.
 const MESSAGE: usize = 1024;
 
-/// Measures and prints `runs` times each; medians are shown.
-pub(super) fn measure(directory: &Path, runs: u64) -> Result<Value, String> {
-    let path = directory.join("limits");
+pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
+    let path = bench.directory.join("limits");
     let wrong = |error: io::Error| format!("measure the limits of the machine: {error}");
     let file = prepared(&path).map_err(wrong)?;
     let mut syncs = Vec::new();
     for bytes in BYTES_PER_SYNC {
-        let samples: io::Result<Vec<f64>> = (0..runs).map(|_| sync_rate(&file, bytes)).collect();
-        let rate = middle(samples.map_err(wrong)?);
+        let [rate] = bench.medians(|| Ok([sync_rate(&file, bytes).map_err(wrong)?]))?;
         println!(
             "limit: append and fdatasync of {bytes:>7} bytes   {rate:>7.0}/s, {:.0} us each",
             1e6 / rate
         );
         syncs.push(json!({ "bytes": bytes, "rate": rate }));
     }
-    let samples: io::Result<Vec<f64>> = (0..runs).map(|_| round_trip_rate()).collect();
-    let rate = middle(samples.map_err(wrong)?);
+    let [rate] = bench.medians(|| Ok([round_trip_rate().map_err(wrong)?]))?;
     println!(
         "limit: loopback round trip of {MESSAGE} bytes      {rate:>7.0}/s, {:.0} us each",
         1e6 / rate
@@ -58,15 +56,14 @@ fn prepared(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-#[allow(clippy::cast_precision_loss, reason = "a rate, not a sum")]
 fn rate_of(mut step: impl FnMut() -> io::Result<()>) -> io::Result<f64> {
     let began = Instant::now();
     let mut count: u64 = 0;
     while began.elapsed() < TIME {
         step()?;
-        count = count.saturating_add(1);
+        count += 1;
     }
-    Ok(count as f64 / began.elapsed().as_secs_f64())
+    Ok(float(count) / began.elapsed().as_secs_f64())
 }
 
 fn sync_rate(file: &File, bytes: usize) -> io::Result<f64> {

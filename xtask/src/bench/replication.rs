@@ -1,17 +1,18 @@
 //! Three replicas on one machine: failover times, and the leader's memory while a follower is away.
 
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use ferrymq_launcher::{Cluster, FOUNDERS, Layout, Node, Result, median};
 use serde_json::{Value, json};
 
-use super::replicas::{Producer, Replicas};
-use super::server::Server;
-use super::{Plan, middle};
+use super::load::{
+    Producer, active_node, deep_queues, load, replica_client, sample_during, seconds,
+    wait_until_idle,
+};
+use super::{Bench, highest};
 
 const QUEUE: &str = "LOAD";
-const DEFINE_QUEUE: &str = "DEFINE QLOCAL(LOAD) REPLACE MAXDEPTH(999999999)\n";
 
 /// The depth for which failover has targets.
 const DEPTH: u64 = 100_000;
@@ -19,103 +20,82 @@ const DEPTH: u64 = 100_000;
 /// Messages that pass while a follower is away. They exceed the journal, so it needs a snapshot afterwards.
 const MISSED_MESSAGES: u64 = 1_200_000;
 
+fn start(bench: &Bench<'_>) -> Result<Cluster> {
+    let cluster = bench.cluster("", Layout::Replicated)?.start()?;
+    cluster.nodes[active_node(&cluster)?].mqsc(&deep_queues([QUEUE]))?;
+    Ok(cluster)
+}
+
 /// How long a connected producer waits after `kill -9` of the active node, and during a planned switch.
-pub(super) fn failover(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let mut replicas = Replicas::start(binary, directory)?;
-    replicas.node(replicas.wait_in_sync()?).mqsc(DEFINE_QUEUE)?;
-    let mut producer = replicas.producer(QUEUE)?;
+pub(super) fn failover(bench: &Bench<'_>) -> Result<Value> {
+    let (mut cluster, plan) = (start(bench)?, bench.plan);
+    let mut producer = Producer::start(&replica_client(&cluster), "put LOAD")?;
     println!("targets at depth {DEPTH}: kill -9 median <=2 s, worst <=4 s; switch <0.5 s");
     let (mut filled, mut results) = (0, Vec::new());
-    for (depth, kills) in [
-        (DEPTH / plan.shorter, plan.failovers),
-        (plan.deep, plan.runs),
-    ] {
+    let first = bench.messages(DEPTH);
+    for (depth, kills) in [(first, plan.failovers), (plan.deep, plan.runs)] {
         if depth <= filled {
             continue;
         }
-        let active = replicas.node(replicas.wait_in_sync()?);
-        active.bench(QUEUE, depth - filled, &["put", "--window", "1024"])?;
-        active.wait_until_idle();
+        let active = &cluster.nodes[active_node(&cluster)?];
+        load(active, QUEUE, depth - filled, "put --window 1024")?;
+        wait_until_idle(active);
         filled = depth;
-        let switch = summarize("switch", depth, plan.runs, || {
-            switch_seconds(&replicas, &mut producer)
-        })?;
-        let kill = summarize("kill -9", depth, kills, || {
-            kill_seconds(&mut replicas, &mut producer)
-        })?;
+        let switches = bench.repeat(|| switch_seconds(&cluster, &mut producer))?;
+        let switch = summarize("switch", depth, &switches);
+        let kills = (0..kills).map(|_| kill_seconds(&mut cluster, &mut producer));
+        let kill = summarize("kill -9", depth, &kills.collect::<Result<Vec<_>>>()?);
         results.push(json!({ "depth": depth, "switch": switch, "kill": kill }));
     }
     Ok(results.into())
 }
 
-fn summarize(
-    name: &str,
-    depth: u64,
-    count: u64,
-    mut measure: impl FnMut() -> Result<f64, String>,
-) -> Result<Value, String> {
-    let seconds = (0..count)
-        .map(|_| measure())
-        .collect::<Result<Vec<_>, _>>()?;
-    let (median, worst) = (
-        middle(seconds.clone()),
-        seconds.iter().copied().fold(0.0, f64::max),
-    );
+fn summarize(name: &str, depth: u64, seconds: &[f64]) -> Value {
+    let (median, worst, count) = (median(seconds.to_vec()), highest(seconds), seconds.len());
     println!(
         "{name} at depth {depth}, to the next acknowledged put: median {median:.2} s, worst {worst:.2} s of {count}"
     );
-    Ok(json!({ "median_seconds": median, "worst_seconds": worst, "seconds": seconds }))
+    json!({ "median_seconds": median, "worst_seconds": worst, "seconds": seconds })
 }
 
-fn kill_seconds(replicas: &mut Replicas, producer: &mut Producer) -> Result<f64, String> {
-    let active = replicas.wait_in_sync()?;
+fn kill_seconds(cluster: &mut Cluster, producer: &mut Producer) -> Result<f64> {
+    let active = active_node(cluster)?;
+    let node = &mut cluster.nodes[active];
     producer.put()?;
-    let started = Instant::now();
-    replicas.signal(active, "-KILL")?;
-    producer.put()?;
-    let seconds = started.elapsed().as_secs_f64();
-    replicas.restart(active)?;
-    Ok(seconds)
+    let seconds = seconds(|| node.process().signal("-KILL").and_then(|()| producer.put()))?;
+    node.start().map(|()| seconds)
 }
 
 /// The slowest of the puts that follow each other from before the switch until after it.
-fn switch_seconds(replicas: &Replicas, producer: &mut Producer) -> Result<f64, String> {
-    replicas.wait_in_sync()?;
+fn switch_seconds(cluster: &Cluster, producer: &mut Producer) -> Result<f64> {
+    active_node(cluster)?;
     producer.put()?;
-    highest_during(
-        || replicas.switch(),
-        || {
-            let started = Instant::now();
-            producer.put()?;
-            Ok(started.elapsed().as_secs_f64())
-        },
-    )
+    let switch = || replica_client(cluster).run("replica switch QM1");
+    Ok(highest(&sample_during(switch, || {
+        seconds(|| producer.put())
+    })?))
 }
 
 /// The leader's peak memory under put and get: with both followers, with one paused, and with one killed.
-pub(super) fn follower(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let mut replicas = Replicas::start(binary, directory)?;
-    let active = replicas.node(replicas.wait_in_sync()?);
-    active.mqsc(DEFINE_QUEUE)?;
-    let messages = MISSED_MESSAGES / plan.shorter;
-    let peak = peak_memory(active, messages)?;
+pub(super) fn follower(bench: &Bench<'_>) -> Result<Value> {
+    let (mut cluster, messages) = (start(bench)?, bench.messages(MISSED_MESSAGES));
+    let peak = peak_memory(&cluster.nodes[active_node(&cluster)?], messages)?;
     println!(
         "leader's peak memory over {messages} messages: {:.0} MB with both followers",
         peak / 1e6
     );
     let mut results = json!({ "messages": messages, "healthy": { "peak_bytes": peak } });
-    for (state, is_paused) in [("paused", true), ("absent", false)] {
-        let active = replicas.wait_in_sync()?;
-        let follower = Replicas::follower_of(active);
-        replicas.signal(follower, if is_paused { "-STOP" } else { "-KILL" })?;
-        let peak = peak_memory(replicas.node(active), messages)?;
+    for (state, signal) in [("paused", "-STOP"), ("absent", "-KILL")] {
+        let active = active_node(&cluster)?;
+        let follower = (active + 1) % FOUNDERS;
+        cluster.nodes[follower].process().signal(signal)?;
+        let peak = peak_memory(&cluster.nodes[active], messages)?;
         let returned = Instant::now();
-        if is_paused {
-            replicas.signal(follower, "-CONT")?;
-        } else {
-            replicas.restart(follower)?;
+        match state {
+            "paused" => cluster.nodes[follower].process().signal("-CONT")?,
+            _ => cluster.nodes[follower].start()?,
         }
-        replicas.wait_in_sync()?;
+        active_node(&cluster)?;
         let seconds = returned.elapsed().as_secs_f64();
         println!(
             "with one follower {state}: {:.0} MB; in sync {seconds:.1} s after its return",
@@ -126,30 +106,11 @@ pub(super) fn follower(binary: &Path, directory: &Path, plan: &Plan) -> Result<V
     Ok(results)
 }
 
-fn peak_memory(leader: &Server, messages: u64) -> Result<f64, String> {
-    let load = || {
-        leader
-            .bench(QUEUE, messages, &["putget", "--verify", "--window", "1024"])
-            .map(drop)
-    };
-    highest_during(load, || {
+fn peak_memory(leader: &Node, messages: u64) -> Result<f64> {
+    let load = || load(leader, QUEUE, messages, "putget --verify --window 1024");
+    let samples = sample_during(load, || {
         thread::sleep(Duration::from_millis(50));
-        Ok(leader.resident())
-    })
-}
-
-/// Samples repeatedly while `action` runs, and once after it.
-pub(super) fn highest_during(
-    action: impl FnOnce() -> Result<(), String> + Send,
-    mut sample: impl FnMut() -> Result<f64, String>,
-) -> Result<f64, String> {
-    thread::scope(|scope| {
-        let action = scope.spawn(action);
-        let mut highest = 0.0;
-        while !action.is_finished() {
-            highest = sample()?.max(highest);
-        }
-        action.join().map_err(|_| "a benchmark thread panicked")??;
-        Ok(sample()?.max(highest))
-    })
+        leader.process().resident_bytes()
+    })?;
+    Ok(highest(&samples))
 }

@@ -1,11 +1,13 @@
 //! The cost of mutual TLS, for a node and for the floor.
 
-use std::path::Path;
-
+use ferrymq_launcher::{CHANNEL, Layout, Node, Result};
 use serde_json::{Value, json};
 
-use super::server::{Sample, Server, with_certificates};
-use super::{Plan, median};
+use super::load::{Sample, load, wait_until_idle};
+use super::{Bench, medians};
+
+const FLOOR: &str = "bench floor --file floor --backlog 16MiB";
+const CERTIFICATE: &str = "--cert node1/node.crt --key node1/node.key --ca certs/ca.crt";
 
 /// Name, lowest wanted rate relative to the floor, messages, and the arguments of `ferrymq bench`.
 #[rustfmt::skip]
@@ -15,52 +17,62 @@ const LOADS: [(&str, f64, u64, &str); 3] = [
     ("W4 8 put, 8 get, 8 queues", 0.65, 40_000, "putget --clients 8 --queues 8"),
 ];
 
-pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let servers = [
-        Server::with_tls(&with_certificates(binary, directory)?)?,
-        Server::floor(binary, directory, true)?,
-        Server::plain(binary, &directory.join("plain"))?,
-        Server::floor(binary, &directory.join("plain"), false)?,
-    ];
+pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
+    let tls = bench.cluster("tls", Layout::Separate(1))?.tls().start()?;
+    let plain = bench.cluster("plain", Layout::Separate(1))?.start()?;
+    let arguments = format!("{CERTIFICATE} {FLOOR}");
+    let mut tls_floor = Node::new(tls.launcher(), "floor", &arguments, Some(CHANNEL));
+    let mut plain_floor = Node::new(plain.launcher(), "floor", FLOOR, None);
+    tls_floor.start()?;
+    plain_floor.start()?;
+    let (tls, plain) = (&tls.nodes[0], &plain.nodes[0]);
     // Grows the journals to their working size.
-    for node in servers.iter().filter(|server| !server.is_floor()) {
-        sample(node, 8000 / plan.shorter, "putget --size 64KiB --window 16")?;
+    for node in [tls, plain] {
+        on_node(
+            node,
+            bench.messages(8000),
+            "putget --size 64KiB --window 16",
+        )?;
     }
     let mut documents = Vec::new();
-    for (name, wanted, messages, arguments) in LOADS {
-        let mut samples: [Vec<Sample>; 4] = Default::default();
-        for _ in 0..plan.runs {
-            for (server, samples) in servers.iter().zip(&mut samples) {
-                samples.push(sample(server, messages / plan.shorter, arguments)?);
-            }
-        }
-        documents.push(report(name, wanted, &samples));
+    for (name, wanted, messages, workload) in LOADS {
+        let messages = bench.messages(messages);
+        // Only `put` leaves messages behind on the floor, so it has queues of its own.
+        let queue = format!("LOAD.{}", workload.split(' ').next().unwrap_or_default());
+        let rounds = bench.repeat(|| {
+            Ok([
+                on_node(tls, messages, workload)?,
+                load(&tls_floor, &queue, messages, workload)?,
+                on_node(plain, messages, workload)?,
+                load(&plain_floor, &queue, messages, workload)?,
+            ])
+        })?;
+        documents.push(report(name, wanted, &rounds));
     }
     Ok(documents.into())
 }
 
-/// One run on empty queues. Returns once the server's background work cannot slow the next run.
-fn sample(server: &Server, messages: u64, arguments: &str) -> Result<Sample, String> {
-    let arguments = Vec::from_iter(arguments.split(' '));
-    if server.is_floor() {
-        // Only `put` leaves messages behind, so it has queues of its own.
-        return server.bench(&format!("LOAD.{}", arguments[0]), messages, &arguments);
-    }
+/// One run on empty queues. Returns once the node's background work cannot slow the next run.
+fn on_node(node: &Node, messages: u64, workload: &str) -> Result<Sample> {
     let for_queues = |verb: &str, options: &str| {
         let names = (1..=8).map(|n| format!("LOAD.{n}")).chain(["LOAD".into()]);
         let script = names.map(|name| format!("{verb} QLOCAL({name}) {options}\n"));
-        server.mqsc(&script.collect::<String>())
+        node.mqsc(&script.collect::<String>())
     };
     for_queues("DEFINE", "MAXDEPTH(999999999)")?;
-    let sample = server.bench("LOAD", messages, &arguments)?;
+    let sample = load(node, "LOAD", messages, workload)?;
     for_queues("DELETE", "PURGE")?;
-    server.wait_until_idle();
+    wait_until_idle(node);
     Ok(sample)
 }
 
-/// `samples` are those of the node and the floor with TLS, and then without.
-fn report(name: &str, wanted: f64, samples: &[Vec<Sample>; 4]) -> Value {
-    let of = |figure: fn(&Sample) -> f64| samples.each_ref().map(|runs| median(runs, figure));
+/// A round has the samples of the node and the floor with TLS, and then without.
+fn report(name: &str, wanted: f64, rounds: &[[Sample; 4]]) -> Value {
+    let of = |figure: fn(Sample) -> f64| {
+        medians(&Vec::from_iter(
+            rounds.iter().map(|round| round.map(figure)),
+        ))
+    };
     let ([rate, floor_rate, ..], p50, p99) = (of(|s| s.rate), of(|s| s.p50), of(|s| s.p99));
     let [server_us, floor_us, plain_server_us, plain_floor_us] = of(|s| s.server_us);
     let [client_us, floor_client_us, plain_client_us, _] = of(|s| s.client_us);

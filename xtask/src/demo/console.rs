@@ -2,10 +2,10 @@
 
 use std::convert::Infallible;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
-use ferrymq_launcher::{Launcher, Process};
+use ferrymq_launcher::{Launcher, Process, Result};
 use serde_json::{Value, json};
 
 /// A kind of message that an application fails on.
@@ -64,28 +64,22 @@ const ROUTES: [(&str, &str); 4] = [
     ("QM3", "ORDERS.QM1"),
 ];
 
-struct Demo {
-    /// Its directory holds the command line's context, apart from the user's own.
-    launcher: Launcher,
-    processes: Vec<Process>,
-}
-
 /// Returns only if the cluster cannot be set up.
-pub(super) fn run(binary: &Path) -> Result<Infallible, String> {
-    let mut demo = Demo {
-        launcher: super::cluster::launcher(binary)?,
-        processes: Vec::new(),
-    };
+pub(super) fn run(binary: &Path) -> Result<Infallible> {
+    // Its directory holds the command line's context, apart from the user's own.
+    let mut launcher = super::cluster::launcher(binary)?;
+    if let Some(password) = std::env::var_os("FERRYMQ_ADMIN_PASSWORD") {
+        launcher = launcher.with_variable("FERRYMQ_ADMIN_PASSWORD", password);
+    }
     println!("Starting three nodes...");
-    let cluster = demo.start_cluster()?;
-    demo.set_up()?;
+    let mut dev = launcher.line("dev --nodes 3 --port 0 --ephemeral -o ndjson");
+    let (_dev, line) = Process::with_first_line(&mut dev)?;
+    let cluster: Value = line.parse().map_err(|_| "`ferrymq dev` exited")?;
+    let _consumers = set_up(&launcher)?;
     println!("\nOpen any of these links. Each node shows the whole cluster.");
     for node in cluster["nodes"].as_array().into_iter().flatten() {
-        println!(
-            "  {}  (pid {})",
-            node["console_url"].as_str().unwrap_or_default(),
-            node["pid"]
-        );
+        let url = node["console_url"].as_str().unwrap_or_default();
+        println!("  {url}  (pid {})", node["pid"]);
     }
     println!(
         "\nTry: retry a dead-letter group with canary batches, start the stopped channel, or kill a node."
@@ -93,92 +87,61 @@ pub(super) fn run(binary: &Path) -> Result<Infallible, String> {
     println!("Ctrl-C stops the cluster and removes its data.");
     let mut round = 0;
     loop {
-        demo.send_traffic(round);
+        send_traffic(&launcher, round);
         round += 1;
     }
 }
 
-impl Demo {
-    /// `words` are split at spaces.
-    fn command(&self, words: &str) -> Command {
-        let mut command = self.launcher.command(words.split(' '));
-        command.envs(std::env::vars_os().filter(|(name, _)| name == "FERRYMQ_ADMIN_PASSWORD"));
-        command
+/// Defines the objects, causes the first failures, and returns a consumer of each queue manager.
+fn set_up(launcher: &Launcher) -> Result<Vec<Process>> {
+    let mqsc = |qmgr, script| ferrymq_launcher::run(&mut launcher.command(["mqsc", qmgr]), script);
+    let mut consumers = Vec::new();
+    for qmgr in ["QM1", "QM2", "QM3"] {
+        mqsc(qmgr, include_str!("console.mqsc"))?;
+        let mut get = launcher.line(&format!("get ORDERS -m {qmgr} --count all --wait 24h"));
+        consumers.push(Process::spawn(
+            get.stdout(Stdio::null()).stderr(Stdio::null()),
+        )?);
     }
+    mqsc("QM1", "STOP CHANNEL(QM1.TO.QM3)\n")?;
+    let retire = "ALTER CHANNEL(QM3.TO.QM2) CHLTYPE(SDR) SSLPEER('CN=QM2,OU=Retired,O=FerryMQ')\n";
+    mqsc("QM3", retire)?;
+    put(launcher, "QM1", "ORDERS.QM3", "order", 140)?;
+    put(launcher, "QM3", "ORDERS.QM2", "order", 35)?;
+    put(launcher, "QM1", "INVOICES", "invoice", 460)?;
+    for failure in &FAILURES {
+        fail(launcher, failure, failure.count)?;
+    }
+    Ok(consumers)
+}
 
-    fn start_cluster(&mut self) -> Result<Value, String> {
-        let mut dev = self.command("dev --nodes 3 --port 0 --ephemeral -o ndjson");
-        let (dev, line) = Process::with_first_line(&mut dev)?;
-        self.processes.push(dev);
-        line.parse().map_err(|_| "`ferrymq dev` exited".to_owned())
+/// Errors are ignored: the user is invited to kill nodes and inhibit queues.
+fn send_traffic(launcher: &Launcher, round: usize) {
+    for (index, (qmgr, queue)) in ROUTES.into_iter().enumerate() {
+        let wave = ((round + 9 * index) % 40).abs_diff(20);
+        drop(put(launcher, qmgr, queue, "order", 10 + wave));
+        std::thread::sleep(Duration::from_millis(400));
     }
+    // Retried messages succeed.
+    let failure @ Failure { qmgr, queue, .. } = &FAILURES[round % FAILURES.len()];
+    drop(launcher.run(&format!("get {queue} -m {qmgr} --count all")));
+    if round % FAILURES.len() < 2 {
+        drop(fail(launcher, failure, 1 + round % 4));
+    }
+}
 
-    fn set_up(&mut self) -> Result<(), String> {
-        for qmgr in ["QM1", "QM2", "QM3"] {
-            feed(self.command("mqsc").arg(qmgr), include_str!("console.mqsc"))?;
-            let mut consumer =
-                self.command(&format!("get ORDERS -m {qmgr} --count all --wait 24h"));
-            consumer.stdout(Stdio::null()).stderr(Stdio::null());
-            self.processes.push(Process::spawn(&mut consumer)?);
-        }
-        feed(&mut self.command("mqsc QM1"), "STOP CHANNEL(QM1.TO.QM3)\n")?;
-        feed(
-            &mut self.command("mqsc QM3"),
-            "ALTER CHANNEL(QM3.TO.QM2) CHLTYPE(SDR) SSLPEER('CN=QM2,OU=Retired,O=FerryMQ')\n",
-        )?;
-        self.put("QM1", "ORDERS.QM3", "order", 140)?;
-        self.put("QM3", "ORDERS.QM2", "order", 35)?;
-        self.put("QM1", "INVOICES", "invoice", 460)?;
-        FAILURES
-            .iter()
-            .try_for_each(|failure| self.fail(failure, failure.count))
-    }
+fn put(launcher: &Launcher, qmgr: &str, queue: &str, operation: &str, count: usize) -> Result<()> {
+    let lines = String::from_iter((0..count).map(|index| body(operation, index) + "\n"));
+    let properties = format!("--property operation={operation} --property region=EU");
+    let mut put = launcher.line(&format!("put {queue} -m {qmgr} --lines {properties}"));
+    ferrymq_launcher::run(&mut put, &lines).map(drop)
+}
 
-    /// Errors are ignored: the user is invited to kill nodes and inhibit queues.
-    fn send_traffic(&self, round: usize) {
-        for (index, (qmgr, queue)) in ROUTES.into_iter().enumerate() {
-            let wave = ((round + 9 * index) % 40).abs_diff(20);
-            drop(self.put(qmgr, queue, "order", 10 + wave));
-            std::thread::sleep(Duration::from_millis(400));
-        }
-        // Retried messages succeed.
-        let failure = &FAILURES[round % FAILURES.len()];
-        drop(feed(
-            &mut self.command(&format!(
-                "get {} -m {} --count all",
-                failure.queue, failure.qmgr
-            )),
-            "",
-        ));
-        if round % FAILURES.len() < 2 {
-            drop(self.fail(failure, 1 + round % 4));
-        }
-    }
-
-    fn put(&self, qmgr: &str, queue: &str, operation: &str, count: usize) -> Result<(), String> {
-        let lines: String = (0..count)
-            .map(|index| body(operation, index) + "\n")
-            .collect();
-        feed(&mut self.command(&format!("put {queue} -m {qmgr} --lines --property operation={operation} --property region=EU")), &lines)
-    }
-
-    fn fail(&self, failure: &Failure, count: usize) -> Result<(), String> {
-        let Failure {
-            qmgr,
-            queue,
-            operation,
-            cause,
-            ..
-        } = failure;
-        self.put(qmgr, queue, operation, count)?;
-        feed(
-            self.command(&format!(
-                "get {queue} -m {qmgr} --count {count} --rollback --cause"
-            ))
-            .arg(cause),
-            "",
-        )
-    }
+fn fail(launcher: &Launcher, failure: &Failure, count: usize) -> Result<()> {
+    let (qmgr, queue, cause) = (failure.qmgr, failure.queue, failure.cause);
+    put(launcher, qmgr, queue, failure.operation, count)?;
+    let get = format!("get {queue} -m {qmgr} --count {count} --rollback --cause '{cause}'");
+    launcher.run(&get).map(drop)
 }
 
 fn body(operation: &str, index: usize) -> String {
@@ -190,9 +153,4 @@ fn body(operation: &str, index: usize) -> String {
     }
     let amount = format!("{}.{:02}", cents / 100, cents % 100);
     json!({"id": id, "amount": amount, "currency": "EUR", "creditor": {"name": "Example GmbH", "iban": "DE00370400440532013000"}}).to_string()
-}
-
-/// Runs a command to its end with `input` on stdin.
-fn feed(command: &mut Command, input: &str) -> Result<(), String> {
-    ferrymq_launcher::run(command, input).map(drop)
 }

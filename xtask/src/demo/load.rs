@@ -1,17 +1,16 @@
 //! Applications that put and get numbered orders for as long as the demo runs, and the comparison of what they saw.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::{BufRead as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use ferrymq_launcher::Process;
+use ferrymq_launcher::{Process, Result};
 
 use super::Shown;
-use super::cluster::Cluster;
+use super::cluster::Demo;
 
 const PRODUCERS: usize = 2;
 
@@ -35,7 +34,7 @@ fn lock(lines: &Lines) -> MutexGuard<'_, Vec<String>> {
 
 /// Processes of the command line, which are never restarted.
 pub(super) struct Load {
-    producers: Vec<(Process, JoinHandle<Result<(), String>>)>,
+    producers: Vec<(Process, JoinHandle<Result<()>>)>,
     /// They are killed when this is dropped.
     _consumers: Vec<Process>,
     stop: Arc<AtomicBool>,
@@ -44,26 +43,18 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn start(cluster: &Cluster) -> Result<Self, String> {
-        let (stop, acknowledged, received) = (
-            Arc::<AtomicBool>::default(),
-            Lines::default(),
-            Lines::default(),
-        );
-        let get = [
-            "--context",
-            "any",
-            "get",
-            "ORDERS",
-            "--lines",
-            "--count",
-            "all",
-            "--wait",
-            "1h",
-        ];
+    pub(super) fn start(demo: &Demo) -> Result<Self> {
+        let get = "--context any get ORDERS --lines --count all --wait 1h";
+        let put = "--context any put ORDERS --lines";
+        let spawn = |line| {
+            let log = demo.launcher.open_log("applications")?;
+            Process::piped(demo.launcher.line(line).stderr(log))
+        };
+        let stop = Arc::<AtomicBool>::default();
+        let (acknowledged, received) = (Lines::default(), Lines::default());
         let mut consumers = Vec::new();
         for _ in 0..CONSUMERS {
-            let (process, _, output) = cluster.spawn_logged("applications", &get)?;
+            let (process, _, output) = spawn(get)?;
             let received = received.clone();
             thread::spawn(move || {
                 for line in output.lines().map_while(Result::ok) {
@@ -72,10 +63,9 @@ impl Load {
             });
             consumers.push(process);
         }
-        let put = ["--context", "any", "put", "ORDERS", "--lines"];
         let mut producers = Vec::new();
         for producer in 0..PRODUCERS {
-            let (process, mut input, output) = cluster.spawn_logged("applications", &put)?;
+            let (process, mut input, output) = spawn(put)?;
             let (stop, acknowledged) = (stop.clone(), acknowledged.clone());
             let feed = move || {
                 let mut ids = output.lines();
@@ -92,8 +82,8 @@ impl Load {
             };
             producers.push((process, thread::spawn(feed)));
         }
-        println!("$ ferrymq {} &    # {CONSUMERS} times", get.join(" "));
-        println!("$ ferrymq {} &    # {PRODUCERS} times", put.join(" "));
+        println!("$ ferrymq {get} &    # {CONSUMERS} times");
+        println!("$ ferrymq {put} &    # {PRODUCERS} times");
         Ok(Self {
             producers,
             _consumers: consumers,
@@ -104,20 +94,18 @@ impl Load {
     }
 
     /// Waits for another hundred orders, and prints the totals.
-    pub(super) fn advance(&self, cluster: &Cluster) -> Result<(), String> {
+    pub(super) fn advance(&self, demo: &Demo) -> Result<()> {
         let goal = lock(&self.acknowledged).len() + 100;
-        let received = cluster.wait("another hundred orders", || {
+        let received = demo.wait("another hundred orders", || {
             Some(lock(&self.received).len()).filter(|received| *received >= goal)
         })?;
-        println!(
-            "  {} orders put, {received} received",
-            lock(&self.acknowledged).len()
-        );
+        let put = lock(&self.acknowledged).len();
+        println!("  {put} orders put, {received} received");
         Ok(())
     }
 
     /// Stops the producers, and checks that the consumers get exactly what was put.
-    pub(super) fn finish(self, cluster: &Cluster) -> Shown {
+    pub(super) fn finish(self, demo: &Demo) -> Shown {
         self.stop.store(true, Ordering::Relaxed);
         for (mut process, feed) in self.producers {
             feed.join().map_err(|_| "a producer's thread panicked")??;
@@ -128,16 +116,11 @@ impl Load {
         }
         let put = BTreeSet::from_iter(lock(&self.acknowledged).clone());
         let got = || BTreeSet::from_iter(lock(&self.received).clone());
-        let arrived = cluster.wait("all orders", || (got() == put).then_some(()));
-        arrived.map_err(|why| {
-            format!(
-                "{} orders are missing: {why}",
-                put.difference(&got()).count()
-            )
-        })?;
+        let arrived = demo.wait("all orders", || (got() == put).then_some(()));
+        let missing = put.difference(&got()).count();
+        arrived.map_err(|why| format!("{missing} orders are missing: {why}"))?;
         let repeated = lock(&self.received).len() - put.len();
-        let log =
-            fs::read_to_string(cluster.path("applications.log")).map_err(|e| e.to_string())?;
+        let log = demo.launcher.read("applications.log")?;
         let rollbacks = log.matches(ROLLBACK).count();
         if repeated > rollbacks * BATCH {
             return Err(format!(

@@ -14,13 +14,13 @@ mod scale;
 use std::path::Path;
 use std::process::ExitCode;
 
-use cluster::Cluster;
+use cluster::Demo;
 
 /// How a point of the demo ended.
 type Shown = Result<String, String>;
 
 /// A title, and what shows it.
-type Point = (&'static str, fn(&mut Cluster) -> Shown);
+type Point = (&'static str, fn(&mut Demo) -> Shown);
 
 /// Which story is told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -44,50 +44,37 @@ pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
             println!("The demo did not start: {error}");
             return ExitCode::FAILURE;
         }
-        Story::Cluster => (Cluster::start(binary), points::POINTS.as_slice()),
-        Story::Scale => (Cluster::start_uniform(binary), scale::POINTS.as_slice()),
-        Story::DeadLetters => (Cluster::start_one(binary), dead_letters::POINTS.as_slice()),
+        Story::Cluster => (Demo::start(binary, "", "*ANY"), points::POINTS.as_slice()),
+        Story::Scale => {
+            let started = Demo::start(binary, "--replicas 3 --uniform", "*UNIFORM");
+            (started, scale::POINTS.as_slice())
+        }
+        Story::DeadLetters => (Demo::start_dev(binary), dead_letters::POINTS.as_slice()),
     };
-    let mut cluster = match started {
-        Ok(cluster) => cluster,
+    let mut demo = match started {
+        Ok(demo) => demo,
         Err(error) => {
             println!("\nThe cluster did not start: {error}");
             return ExitCode::FAILURE;
         }
     };
-    let mut table = Vec::new();
-    for (number, (title, show)) in points.iter().enumerate() {
-        println!("\n=== {}. {title}\n", number.saturating_add(1));
-        let shown = show(&mut cluster);
-        match &shown {
-            Ok(what) => println!("--> {what}"),
-            Err(why) => println!("--> FAILED: {why}"),
-        }
-        table.push((title, shown));
-    }
-    println!("\n=== Summary\n");
-    for (number, (title, shown)) in table.iter().enumerate() {
-        let (word, text) = match shown {
-            Ok(text) => ("ok    ", text),
-            Err(text) => ("FAILED", text),
+    let (mut summary, mut failed) = (String::new(), false);
+    for (number, (title, show)) in (1..).zip(points) {
+        println!("\n=== {number}. {title}\n");
+        let shown = show(&mut demo);
+        let (word, prefix, text) = match &shown {
+            Ok(text) => ("ok    ", "", text),
+            Err(text) => ("FAILED", "FAILED: ", text),
         };
-        println!(
-            "{}  {word}  {title}\n           {text}",
-            number.saturating_add(1)
-        );
+        println!("--> {prefix}{text}");
+        summary += &format!("{number}  {word}  {title}\n           {text}\n");
+        failed |= shown.is_err();
     }
-    let failed = table.iter().any(|(_, shown)| shown.is_err());
+    print!("\n=== Summary\n\n{summary}");
     if keep {
-        cluster.keep();
-    } else {
-        match cluster.stop(failed) {
-            Ok(()) => {}
-            Err(error) => println!("\nThe nodes did not stop cleanly: {error}"),
-        }
+        demo.keep();
+    } else if let Err(error) = demo.stop(failed) {
+        println!("\nThe nodes did not stop cleanly: {error}");
     }
-    if failed {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    }
+    ExitCode::from(u8::from(failed))
 }

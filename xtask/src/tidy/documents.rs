@@ -1,11 +1,11 @@
 //! Documents at the root: the commands that they show exist, the files that they name exist.
 
-use std::collections::BTreeSet;
 use std::path::Path;
+
+use ferrymq_launcher::Result;
 
 use super::{Finding, read};
 use crate::COMMANDS;
-use crate::run::Outcome;
 
 const DOCUMENTS: &[&str] = &[
     "README.md",
@@ -14,10 +14,7 @@ const DOCUMENTS: &[&str] = &[
     "CHANGELOG.md",
 ];
 
-/// Commands of the binary that are followed by another word.
-const GROUPS: &[&str] = &["channel", "cluster", "cert", "log"];
-
-pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
+pub(super) fn check(root: &Path) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for document in DOCUMENTS {
         let text = read(&root.join(document))?;
@@ -62,42 +59,9 @@ fn links(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The `ferrymq` commands in the code blocks of a document, each as its leading words: `["channel", "list"]`.
-pub(crate) fn binary_commands(text: &str) -> BTreeSet<Vec<String>> {
-    let mut commands = BTreeSet::new();
-    let mut in_code = false;
-    for line in text.lines() {
-        if line.trim_start().starts_with("```") {
-            in_code = !in_code;
-            continue;
-        }
-        let mut words = line.split_whitespace().skip_while(|word| *word == "$");
-        if !in_code || words.next() != Some("ferrymq") {
-            continue;
-        }
-        let is_command = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
-        let Some(first) = words.next().filter(is_command) else {
-            continue;
-        };
-        let mut command = vec![first.to_owned()];
-        if GROUPS.contains(&first) {
-            command.extend(words.next().filter(is_command).map(str::to_owned));
-        }
-        commands.insert(command);
-    }
-    commands
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn commands_are_read_from_code_blocks() {
-        let text = "ferrymq nothing\n```sh\n$ ferrymq put Q 'x'\nferrymq channel list\nferrymq -V\n```\nferrymq no\n";
-        let found: Vec<Vec<String>> = binary_commands(text).into_iter().collect();
-        assert_eq!(found, vec![vec!["channel", "list"], vec!["put"]]);
-    }
 
     #[test]
     fn a_task_that_does_not_exist_is_reported() {

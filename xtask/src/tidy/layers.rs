@@ -1,227 +1,61 @@
-//! Who may depend on whom. ARCHITECTURE.md has the reasons; a new arrow belongs there and here.
+//! Who may depend on whom. ARCHITECTURE.md has the reasons.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use super::Finding;
 use super::metadata::{Graph, Kind};
 
-/// The five layers, from the words up, and what stands beside them.
+/// A crate may use those of its own layer and of the layers before it, except that the clients do not use the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Layer {
     /// Names and values.
-    Words,
+    Base,
     /// What decides; no I/O, no clock, no async.
     Core,
-    /// What does: disk, wire, consensus.
+    /// Disk, wire and consensus.
     Edges,
-    /// What runs machines and effects.
-    Runtime,
-    /// The one binary.
-    Binary,
-    /// Tests and tools: may use everything.
-    Free,
+    Server,
+    Clients,
+    /// The binary, tests and tools, which may use everything.
+    Top,
 }
 
 impl Layer {
-    /// Layers 0 and 1 know no I/O.
+    /// Whether it does no I/O.
     pub(super) fn is_core(self) -> bool {
         self <= Self::Core
     }
 }
 
-/// Which of our own crates a crate may depend on.
-#[derive(Debug, Clone, Copy)]
-enum May {
-    Use(&'static [&'static str]),
-    UseEveryLayerBelow,
-    UseAll,
-}
-
-/// Every crate of the workspace.
-const CRATES: &[(&str, Layer, May)] = &[
-    ("ferrymq-types", Layer::Words, May::Use(&[])),
+/// Every crate of the workspace, without the prefix `ferrymq-`.
+const CRATES: &[(Layer, &str)] = &[
+    (Layer::Base, "types"),
     (
-        "ferrymq-deadletter",
         Layer::Core,
-        May::Use(&["ferrymq-types"]),
+        "selector deadletter conversion objects authority mqsc scripts engine channel amqp",
     ),
     (
-        "ferrymq-objects",
-        Layer::Core,
-        May::Use(&["ferrymq-types", "ferrymq-deadletter", "ferrymq-selector"]),
-    ),
-    (
-        "ferrymq-mqsc",
-        Layer::Core,
-        May::Use(&["ferrymq-types", "ferrymq-objects", "ferrymq-authority"]),
-    ),
-    (
-        "ferrymq-scripts",
-        Layer::Core,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-authority",
-            "ferrymq-mqsc",
-        ]),
-    ),
-    (
-        "ferrymq-authority",
-        Layer::Core,
-        May::Use(&["ferrymq-types", "ferrymq-objects"]),
-    ),
-    (
-        "ferrymq-selector",
-        Layer::Core,
-        May::Use(&["ferrymq-types"]),
-    ),
-    (
-        "ferrymq-conversion",
-        Layer::Core,
-        May::Use(&["ferrymq-types"]),
-    ),
-    (
-        "ferrymq-engine",
-        Layer::Core,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-authority",
-            "ferrymq-selector",
-            "ferrymq-deadletter",
-        ]),
-    ),
-    (
-        "ferrymq-channel",
-        Layer::Core,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-conversion",
-            "ferrymq-engine",
-        ]),
-    ),
-    ("ferrymq-amqp", Layer::Core, May::Use(&["ferrymq-types"])),
-    ("ferrymq-proto", Layer::Edges, May::Use(&["ferrymq-types"])),
-    (
-        "ferrymq-store",
         Layer::Edges,
-        May::Use(&["ferrymq-types", "ferrymq-proto"]),
+        "proto store journal store-rocksdb tls transport raft metadata replica",
     ),
-    (
-        "ferrymq-journal",
-        Layer::Edges,
-        May::Use(&["ferrymq-types", "ferrymq-store"]),
-    ),
-    (
-        "ferrymq-store-rocksdb",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-store",
-            "ferrymq-journal",
-            "ferrymq-proto",
-        ]),
-    ),
-    (
-        "ferrymq-tls",
-        Layer::Edges,
-        May::Use(&["ferrymq-types", "ferrymq-authority"]),
-    ),
-    (
-        "ferrymq-transport",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-authority",
-            "ferrymq-tls",
-            "ferrymq-proto",
-        ]),
-    ),
-    (
-        "ferrymq-voter",
-        Layer::Edges,
-        May::Use(&["ferrymq-store", "ferrymq-journal"]),
-    ),
-    (
-        "ferrymq-metadata",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-authority",
-            "ferrymq-store",
-            "ferrymq-journal",
-            "ferrymq-voter",
-            "ferrymq-transport",
-            "ferrymq-proto",
-        ]),
-    ),
-    (
-        "ferrymq-replica",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-proto",
-            "ferrymq-store",
-            "ferrymq-journal",
-            "ferrymq-store-rocksdb",
-            "ferrymq-voter",
-            "ferrymq-transport",
-            "ferrymq-metadata",
-        ]),
-    ),
-    ("ferrymq-qmgr", Layer::Runtime, May::UseEveryLayerBelow),
-    (
-        "ferrymq-client",
-        Layer::Runtime,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-authority",
-            "ferrymq-conversion",
-            "ferrymq-proto",
-            "ferrymq-tls",
-            "ferrymq-transport",
-        ]),
-    ),
-    (
-        "ferrymq-operations",
-        Layer::Runtime,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-amqp",
-            "ferrymq-conversion",
-            "ferrymq-proto",
-            "ferrymq-client",
-        ]),
-    ),
-    (
-        "ferrymq-admin",
-        Layer::Runtime,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-objects",
-            "ferrymq-deadletter",
-            "ferrymq-mqsc",
-            "ferrymq-authority",
-            "ferrymq-proto",
-            "ferrymq-operations",
-            "ferrymq-transport",
-        ]),
-    ),
-    ("ferrymq-launcher", Layer::Runtime, May::Use(&[])),
-    ("ferrymq", Layer::Binary, May::UseEveryLayerBelow),
-    (
-        "ferrymq-compare",
-        Layer::Free,
-        May::Use(&["ferrymq-launcher", "ferrymq-proto"]),
-    ),
-    ("ferrymq-tests", Layer::Free, May::UseAll),
-    ("xtask", Layer::Free, May::Use(&["ferrymq-launcher"])),
+    (Layer::Server, "runtime cluster messaging admin node"),
+    (Layer::Clients, "client operations web launcher"),
+    (Layer::Top, "ferrymq compare tests sim xtask"),
 ];
 
-/// What layers 0 and 1 must not reach, however far away.
+/// Crates below the server that a client must not link.
+const NOT_IN_CLIENTS: &[&str] = &[
+    "ferrymq-engine",
+    "ferrymq-channel",
+    "ferrymq-store",
+    "ferrymq-journal",
+    "ferrymq-store-rocksdb",
+    "ferrymq-raft",
+    "ferrymq-metadata",
+    "ferrymq-replica",
+];
+
+/// What the core must not reach, however far away.
 const NOT_IN_CORE: &[&str] = &[
     "tokio",
     "tonic",
@@ -242,22 +76,28 @@ const NOT_BUILT: &[(&str, &str)] = &[("ordered-float", "rand")];
 /// Libraries that only the named crates may use.
 const KEPT: &[(&str, &[&str])] = &[
     ("rocksdb", &["ferrymq-store-rocksdb"]),
-    ("openraft", &["ferrymq-metadata", "ferrymq-replica"]),
+    (
+        "openraft",
+        &["ferrymq-raft", "ferrymq-metadata", "ferrymq-replica"],
+    ),
 ];
 
 /// The layer of one of our crates.
 pub(super) fn layer(name: &str) -> Option<Layer> {
-    CRATES
-        .iter()
-        .find(|(known, ..)| *known == name)
-        .map(|(_, layer, _)| *layer)
+    let short = match name {
+        "ferrymq" | "xtask" => name,
+        _ => name.strip_prefix("ferrymq-")?,
+    };
+    let mut layers = CRATES.iter();
+    let found = layers.find(|(_, names)| names.split(' ').any(|known| known == short));
+    found.map(|(layer, _)| *layer)
 }
 
 pub(super) fn check(graph: &Graph) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (id, package) in graph.members() {
         let name = package.name.as_str();
-        let Some((_, layer, may)) = CRATES.iter().find(|(known, ..)| *known == name) else {
+        let Some(layer) = layer(name) else {
             findings.push(Finding::new(
                 name,
                 "layers",
@@ -270,7 +110,7 @@ pub(super) fn check(graph: &Graph) -> Vec<Finding> {
                 continue;
             };
             let dependency = dependency.name.as_str();
-            findings.extend(arrow(name, *layer, *may, *kind, dependency));
+            findings.extend(arrow(name, layer, *kind, dependency));
         }
         if layer.is_core() {
             findings.extend(reaches(graph, id));
@@ -280,8 +120,8 @@ pub(super) fn check(graph: &Graph) -> Vec<Finding> {
 }
 
 /// What is wrong with `name` depending on `dependency` directly.
-fn arrow(name: &str, layer: Layer, may: May, kind: Kind, dependency: &str) -> Option<Finding> {
-    if layer == Layer::Free && matches!(may, May::UseAll) {
+fn arrow(name: &str, layer: Layer, kind: Kind, dependency: &str) -> Option<Finding> {
+    if name == "ferrymq-tests" {
         return None;
     }
     if let Some((_, keepers)) = KEPT.iter().find(|(kept, _)| *kept == dependency) {
@@ -298,19 +138,14 @@ fn arrow(name: &str, layer: Layer, may: May, kind: Kind, dependency: &str) -> Op
     if kind == Kind::Dev {
         return None;
     }
-    let below = self::layer(dependency)?;
-    let allowed = match may {
-        May::Use(list) => list.contains(&dependency),
-        May::UseEveryLayerBelow => below < layer,
-        May::UseAll => true,
-    };
+    let used = self::layer(dependency)?;
+    let is_of_server = used == Layer::Server || NOT_IN_CLIENTS.contains(&dependency);
+    let allowed = used <= layer && !(layer == Layer::Clients && is_of_server);
     (!allowed).then(|| {
         Finding::new(
             name,
             "layers",
-            format!(
-                "depends on {dependency}: remove it, or give the reason in ARCHITECTURE.md and allow it in xtask/src/tidy/layers.rs"
-            ),
+            format!("depends on {dependency}: remove it, or move what is needed to a lower layer"),
         )
     })
 }
@@ -448,19 +283,23 @@ mod tests {
     #[test]
     fn rocksdb_and_openraft_have_one_keeper_each() {
         let found = report(
-            &["ferrymq-store-rocksdb", "ferrymq-qmgr", "ferrymq-metadata"],
+            &[
+                "ferrymq-store-rocksdb",
+                "ferrymq-runtime",
+                "ferrymq-metadata",
+            ],
             &[
                 ("ferrymq-store-rocksdb", "rocksdb", Value::Null),
                 ("ferrymq-metadata", "openraft", Value::Null),
-                ("ferrymq-qmgr", "rocksdb", Value::Null),
-                ("ferrymq-qmgr", "openraft", json!("dev")),
+                ("ferrymq-runtime", "rocksdb", Value::Null),
+                ("ferrymq-runtime", "openraft", json!("dev")),
             ],
         );
         assert_eq!(found.len(), 2, "{found:?}");
         assert!(
             found
                 .iter()
-                .all(|f| f.starts_with("ferrymq-qmgr: one keeper"))
+                .all(|f| f.starts_with("ferrymq-runtime: one keeper"))
         );
     }
 
@@ -470,22 +309,10 @@ mod tests {
             &["ferrymq-tests", "ferrymq-surprise"],
             &[
                 ("ferrymq-tests", "rocksdb", Value::Null),
-                ("ferrymq-tests", "ferrymq-qmgr", Value::Null),
+                ("ferrymq-tests", "ferrymq-runtime", Value::Null),
             ],
         );
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].starts_with("ferrymq-surprise: layers: is in no layer"));
-    }
-
-    #[test]
-    fn allowed_lists_name_only_crates_of_the_same_layer_or_below() {
-        for (name, layer, may) in CRATES {
-            if let May::Use(list) = may {
-                for dependency in *list {
-                    let below = self::layer(dependency);
-                    assert!(below.is_some_and(|b| b <= *layer), "{name} -> {dependency}");
-                }
-            }
-        }
     }
 }

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use ferrymq_launcher::Result;
+
 use super::layers::{self, Layer};
 use super::metadata::Graph;
 use super::{Finding, read};
-use crate::run::Outcome;
 
 /// A core crate's `clippy.toml` replaces the root's, so each must name all of these.
 const CORE_BANS: &[&str] = &[
@@ -29,7 +30,7 @@ const CORE_LINTS: &[&str] = &[
     "clippy::arithmetic_side_effects",
 ];
 
-pub(super) fn check(graph: &Graph) -> Result<Vec<Finding>, Outcome> {
+pub(super) fn check(graph: &Graph) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for (_, package) in graph.members() {
         let name = package.name.as_str();

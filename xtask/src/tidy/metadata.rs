@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use ferrymq_launcher::{Result, stdout};
 use serde_json::Value;
 
-use crate::run::{Outcome, Workspace, stdout};
+use crate::run::Workspace;
 
 /// How one package depends on another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,12 +48,12 @@ impl Graph {
     }
 
     /// From the JSON that `cargo metadata --format-version 1` prints.
-    pub(crate) fn parse(metadata: &Value) -> Result<Self, String> {
-        let list = |value: &Value, key: &str| -> Result<Vec<Value>, String> {
+    pub(crate) fn parse(metadata: &Value) -> Result<Self> {
+        let list = |value: &Value, key: &str| -> Result<Vec<Value>> {
             let found = value.get(key).and_then(Value::as_array).cloned();
             found.ok_or(format!("cargo metadata has no list {key:?}"))
         };
-        let text = |value: &Value, key: &str| -> Result<String, String> {
+        let text = |value: &Value, key: &str| -> Result<String> {
             let found = value.get(key).and_then(Value::as_str).map(str::to_owned);
             found.ok_or(format!("cargo metadata has no text {key:?}"))
         };
@@ -94,9 +95,9 @@ impl Graph {
 }
 
 /// Asks cargo for the graph on this machine's platform (others need not be downloaded).
-pub(crate) fn load(workspace: &Workspace) -> Result<Graph, Outcome> {
+pub(crate) fn load(workspace: &Workspace) -> Result<Graph> {
     let mut cargo = workspace.cargo(&["metadata", "--format-version", "1"]);
     let text = stdout(cargo.args(["--filter-platform", &workspace.host()?]))?;
     let value = serde_json::from_str(&text).map_err(|e| format!("read cargo metadata: {e}"))?;
-    Ok(Graph::parse(&value)?)
+    Graph::parse(&value)
 }

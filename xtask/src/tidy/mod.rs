@@ -1,7 +1,7 @@
 //! House rules that no compiler knows. Each finding is a line: where, which rule, what to do.
 
-mod components;
-pub(crate) mod documents;
+mod cycles;
+mod documents;
 mod layers;
 mod members;
 pub(crate) mod metadata;
@@ -12,7 +12,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use crate::run::{Outcome, Workspace};
+use ferrymq_launcher::Result;
+
+use crate::run::Workspace;
 
 /// One breach of one rule.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,13 +44,13 @@ impl fmt::Display for Finding {
 }
 
 /// Runs every rule; fails if one of them has a finding.
-pub(crate) fn check(workspace: &Workspace) -> Result<(), Outcome> {
+pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let start = Instant::now();
     let graph = metadata::load(workspace)?;
     let mut findings = layers::check(&graph);
     findings.extend(members::check(&graph)?);
     findings.extend(sources::check(&workspace.root)?);
-    findings.extend(components::check(&workspace.root)?);
+    findings.extend(cycles::check(&workspace.root)?);
     findings.extend(documents::check(&workspace.root)?);
     findings.sort();
     for finding in &findings {
@@ -59,15 +61,15 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Outcome> {
         eprintln!("xtask: tidy, nothing found in {seconds:.1} s");
         return Ok(());
     }
-    Err(Outcome::Failed(format!("tidy: {} found", findings.len())))
+    Err(format!("tidy: {} found", findings.len()))
 }
 
-fn read(path: &Path) -> Result<String, Outcome> {
-    Ok(fs::read_to_string(path).map_err(|error| format!("read {}: {error}", path.display()))?)
+fn read(path: &Path) -> Result<String> {
+    fs::read_to_string(path).map_err(|error| format!("read {}: {error}", path.display()))
 }
 
 /// Every file under `folder` with that extension, `target` folders left out, in order.
-fn files_below(folder: &Path, extension: &str) -> Result<Vec<PathBuf>, Outcome> {
+fn files_below(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
     let fail = |error| format!("list {}: {error}", folder.display());
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(fail)? {

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use ferrymq_launcher::Result;
+
 use super::{Finding, files_below, read};
-use crate::run::Outcome;
 
 /// Lines from which a file wants to be two.
 const FILE_LINES_MAX: usize = 800;
-
-/// Files that are longer today. Shorten the list, never lengthen it.
-const LONG_FILES: &[&str] = &[];
 
 /// Files that call the operating system, with a reason beside each call.
 const UNSAFE_FILES: &[&str] = &[
@@ -20,12 +18,12 @@ const UNSAFE_FILES: &[&str] = &[
     "crates/ferrymq-store-rocksdb/src/verification.rs",
     // Allocators that count.
     "crates/ferrymq-engine/examples/engine_cost.rs",
-    "crates/ferrymq-qmgr/tests/allocations.rs",
+    "crates/ferrymq-node/tests/allocations.rs",
     "tests/src/chaos/namespace.rs",
     "tests/src/power.rs",
 ];
 
-pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
+pub(super) fn check(root: &Path) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     let mut log_ids = BTreeMap::new();
     for folder in ["crates", "fuzz", "tests", "xtask"] {
@@ -41,9 +39,11 @@ pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
 }
 
 /// Cargo does not look for new files in `tests/tests`.
-fn unlisted_suites(package: &Path) -> Result<Vec<Finding>, Outcome> {
+fn unlisted_suites(package: &Path) -> Result<Vec<Finding>> {
     let folder = package.join("tests");
-    let lists = read(&package.join("Cargo.toml"))? + &read(&folder.join("nodes.rs"))?;
+    let lists = ["Cargo.toml", "tests/nodes.rs"];
+    let lists = lists.map(|file| read(&package.join(file))).into_iter();
+    let lists = lists.collect::<Result<String, _>>()?;
     let unlisted = |path: PathBuf| {
         let file = path.strip_prefix(&folder).ok()?.to_str()?;
         let name = file.trim_end_matches(".rs").trim_end_matches("/main");
@@ -76,7 +76,7 @@ fn check_log_ids(path: &str, text: &str, seen: &mut BTreeMap<String, String>) ->
 fn check_file(path: &str, text: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     let lines = text.lines().count();
-    if lines > FILE_LINES_MAX && !LONG_FILES.contains(&path) {
+    if lines > FILE_LINES_MAX {
         findings.push(Finding::new(
             path,
             "file size",

@@ -5,7 +5,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
-use super::cluster::{NODES, Release, eventually};
+use ferrymq_launcher::Result;
+
+use super::release::{NODES, Release, eventually};
 use crate::run::output;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -49,7 +51,7 @@ struct Message {
 struct Ledger(Vec<Message>);
 
 impl Ledger {
-    fn receive(&mut self, node: usize, text: &str, committed: bool) -> Result<(), String> {
+    fn receive(&mut self, node: usize, text: &str, committed: bool) -> Result<()> {
         let message = (text.split(';').next())
             .and_then(|number| number.parse::<usize>().ok())
             .filter(|number| body(*number) == text)
@@ -70,7 +72,7 @@ impl Ledger {
         self.0.iter().filter(is_waiting).count()
     }
 
-    fn check_nothing_lost(&self) -> Result<(), String> {
+    fn check_nothing_lost(&self) -> Result<()> {
         match self.0.iter().position(|m| m.acknowledged && !m.seen) {
             Some(number) => Err(format!(
                 "message {number} was acknowledged and never arrived"
@@ -89,15 +91,12 @@ pub(super) struct Load {
 
 impl Load {
     /// Runs `work` under load from `client`, then accounts for every message.
-    pub(super) fn during(
-        client: Release<'_>,
-        work: impl FnOnce(&Self) -> Result<(), String>,
-    ) -> Result<(), String> {
+    pub(super) fn during(client: &Release, work: impl FnOnce(&Self) -> Result<()>) -> Result<()> {
         let load = &Self::default();
         thread::scope(|scope| {
             let producers = NODES.map(|n| scope.spawn(move || load.produce(client, n)));
             let consumers = NODES.map(|n| scope.spawn(move || load.consume(client, n)));
-            let join = |threads: [thread::ScopedJoinHandle<'_, Result<(), String>>; 3]| {
+            let join = |threads: [thread::ScopedJoinHandle<'_, Result<()>>; 3]| {
                 threads
                     .into_iter()
                     .try_for_each(|t| t.join().map_err(|_| "a client thread panicked")?)
@@ -119,7 +118,7 @@ impl Load {
     }
 
     /// Waits until a large message put from now on has crossed each of the six channels.
-    pub(super) fn wait_for_traffic(&self) -> Result<(), String> {
+    pub(super) fn wait_for_traffic(&self) -> Result<()> {
         let first = self.ledger().0.len();
         for (from, to) in NODES.into_iter().flat_map(routes) {
             eventually(|| {
@@ -138,7 +137,7 @@ impl Load {
         self.ledger.lock().expect("no holder of the lock panics")
     }
 
-    fn produce(&self, client: Release<'_>, node: usize) -> Result<(), String> {
+    fn produce(&self, client: &Release, node: usize) -> Result<()> {
         let running = |_: &_| !self.stop_producers.load(Ordering::Relaxed);
         for route in routes(node).cycle().take_while(running) {
             if self.ledger().backlog(route) >= BACKLOG_MAX {
@@ -156,7 +155,9 @@ impl Load {
             );
             drop(ledger);
             let file = format!("batch{node}");
-            client.write(&file, &Vec::from_iter(numbers.clone().map(body)).join("\n"))?;
+            client
+                .launcher
+                .write(&file, &Vec::from_iter(numbers.clone().map(body)).join("\n"))?;
             let put = format!("put ORDERS.QM{} --lines @{file}", route.1);
             let acknowledged = output(&mut client.app(node, &put))?.status.success();
             for message in &mut self.ledger().0[numbers] {
@@ -167,7 +168,7 @@ impl Load {
         Ok(())
     }
 
-    fn consume(&self, client: Release<'_>, node: usize) -> Result<(), String> {
+    fn consume(&self, client: &Release, node: usize) -> Result<()> {
         /// The exit code of a get that ran out of messages.
         const EMPTY: i32 = 4;
         loop {

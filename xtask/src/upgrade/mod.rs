@@ -1,25 +1,54 @@
 //! A rolling upgrade of three nodes from the last release, under load from that release's clients. It is taken back once, and then confirmed.
 
-mod cluster;
 mod load;
+mod release;
 
 use std::fs;
 use std::path::Path;
 
-use ferrymq_launcher::{Launcher, Process};
+use ferrymq_launcher::{Cluster, Launcher, Layout, Node, Result, stdout};
 
-use cluster::{NODES, Release, config, eventually, stop};
+use crate::build;
+use crate::run::Workspace;
 use load::{Load, bodies, body, routes};
+use release::{NODES, Release, eventually};
 
-use crate::run::stdout;
-
-/// Upgrades from the binary `old` to `new`, both absolute paths. The files stay if it fails.
-pub(crate) fn run(old: &Path, new: &Path) -> Result<(), String> {
-    upgrade(1, old, new)?;
-    upgrade(3, old, new)
+/// Upgrades from the binary `old` to `new`: by default, from the last release to the development build. The files stay if it fails.
+pub(crate) fn run(workspace: &Workspace, old: Option<&Path>, new: Option<&Path>) -> Result<()> {
+    let new = build::given_or_development(workspace, new)?;
+    let old = old.map_or_else(
+        || build::last_release(workspace),
+        |path| Ok(path.to_owned()),
+    )?;
+    workspace.timed("upgrade with single copies", || upgrade(1, &old, &new))?;
+    workspace.timed("upgrade with replicas", || upgrade(3, &old, &new))
 }
 
-fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<(), String> {
+/// Starts the three nodes of `ferrymq init`.
+fn start(launcher: &Launcher, replicas: usize) -> Result<Cluster> {
+    // A loopback address of this process, on which the default ports are free.
+    let [_, a, b, c] = std::process::id().to_be_bytes();
+    let host = format!("127.{}.{b}.{c}", 128 | a);
+    let options = format!("--hosts {host},{host},{host} --replicas {replicas}");
+    let mut cluster = Cluster::builder(launcher, Layout::Init(options)).configure()?;
+    // Under this load, the default election timeout causes constant failovers on a small machine.
+    for node in &cluster.nodes {
+        let (file, table) = (format!("{}/ferrymq.toml", node.name), "[replication]\n");
+        let longer = format!("{table}election_timeout = \"2s\"\n");
+        launcher.write(&file, &launcher.read(&file)?.replace(table, &longer))?;
+    }
+    cluster.start()?;
+    Ok(cluster)
+}
+
+/// Starts a node with the binary of `release`, and waits until the cluster is healthy.
+fn serve(release: &Release, client: &Release, n: usize, node: &mut Node) -> Result<()> {
+    node.server = release.launcher.clone();
+    node.start()?;
+    eventually(|| client.admin(n, "cluster health")).map(drop)
+}
+
+fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<()> {
     let directory = std::env::temp_dir().join(format!("ferrymq-upgrade-{}", std::process::id()));
     let failed = |error| format!("{}: {error}", directory.display());
     fs::create_dir(&directory).map_err(failed)?;
@@ -27,15 +56,16 @@ fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<(), String> {
         "xtask: queue managers with {replicas} copies; data and logs are in {}",
         directory.display()
     );
-    let [old, new] = [old, new].map(|binary| Launcher::new(binary, &directory));
-    let launchers = [old?, new?];
-    let [old, new] = launchers.each_ref().map(|l| Release::new(l, replicas));
-    old.configure()?;
-    let mut nodes = [old.serve(1)?, old.serve(2)?, old.serve(3)?];
-    for n in NODES {
-        // The node runs its script by itself.
-        eventually(|| old.mqsc(n, n, "DISPLAY CHANNEL(APP.SVRCONN)"))?;
-    }
+    let launchers = [
+        Launcher::new(old, &directory)?,
+        Launcher::new(new, &directory)?,
+    ];
+    let mut nodes = start(&launchers[0], replicas)?.nodes;
+    let [old, new] = &launchers.map(|launcher| Release {
+        launcher,
+        addresses: nodes.iter().map(|node| node.address.clone()).collect(),
+        is_replicated: replicas > 1,
+    });
     NODES.into_iter().try_for_each(|n| populate(old, n))?;
 
     Load::during(old, |load| {
@@ -43,23 +73,19 @@ fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<(), String> {
         check_return([old, new], load, &mut nodes)?;
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
-            stop(node)?;
-            new.run(&format!("serve --check --config {}", config(n)))?;
-            *node = new.serve(n)?;
-            eventually(|| old.admin(n, "cluster health"))?;
+            node.stop()?;
+            new.launcher.run(&format!("{} --check", node.arguments))?;
+            serve(new, old, n, node)?;
             load.wait_for_traffic()?;
-            if old.is_replicated() {
+            if old.is_replicated {
                 if n == 2 {
                     check_failover(old, new, load, node)?;
                 }
                 check_switches(old, load, n)?;
             }
             if n == 1 {
-                let refusal = new
-                    .admin(1, "cluster upgrade --confirm")
-                    .err()
-                    .unwrap_or_default();
-                expect(&refusal, "node2 runs an older release")?;
+                let refusal = new.admin(1, "cluster upgrade --confirm").err();
+                expect(&refusal.unwrap_or_default(), "node2 runs an older release")?;
             }
             check_forwarding(old, &format!("OLD{n}"))?;
             check_forwarding(new, &format!("NEW{n}"))?;
@@ -69,31 +95,24 @@ fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<(), String> {
     })?;
 
     NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
-    nodes.iter_mut().try_for_each(stop)?;
+    nodes.iter_mut().try_for_each(Node::stop)?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
 }
 
 /// Upgrades every node, and returns to the old release. That must use what the new one has written, also after its crash.
-fn check_return(
-    [old, new]: [Release<'_>; 2],
-    load: &Load,
-    nodes: &mut [Process],
-) -> Result<(), String> {
-    let mut replace_all = |release: Release<'_>| {
-        NODES
-            .into_iter()
-            .zip(&mut *nodes)
-            .try_for_each(|(n, node)| {
-                if n == 2 {
-                    node.kill();
-                } else {
-                    stop(node)?;
-                }
-                *node = release.serve(n)?;
-                eventually(|| old.admin(n, "cluster health"))?;
-                load.wait_for_traffic()
-            })
+fn check_return([old, new]: [&Release; 2], load: &Load, nodes: &mut [Node]) -> Result<()> {
+    let mut replace_all = |release| -> Result<()> {
+        for (n, node) in NODES.into_iter().zip(&mut *nodes) {
+            if n == 2 {
+                node.kill();
+            } else {
+                node.stop()?;
+            }
+            serve(release, old, n, node)?;
+            load.wait_for_traffic()?;
+        }
+        Ok(())
     };
     eprintln!("xtask: upgrading all nodes without a confirmation");
     replace_all(new)?;
@@ -105,17 +124,19 @@ fn check_return(
 }
 
 /// Stores a message and a dead letter for [`check_stored`].
-fn populate(old: Release<'_>, n: usize) -> Result<(), String> {
+fn populate(old: &Release, n: usize) -> Result<()> {
     let admin = |arguments: &str| old.admin(n, arguments);
     old.mqsc(n, n, "DEFINE QLOCAL(STORED) DEFPSIST(YES) BOTHRESH(1)")?;
-    old.write("large", &[body(0), body(0)].join("\n"))?;
+    old.launcher
+        .write("large", &[body(0), body(0)].join("\n"))?;
     stdout(&mut old.app(n, "put STORED --lines @large"))?;
     stdout(&mut old.app(n, "get STORED --rollback --cause rejected"))?;
-    old.write(&format!("export{n}.mqsc"), &admin("config export")?)
+    old.launcher
+        .write(&format!("export{n}.mqsc"), &admin("config export")?)
 }
 
 /// Makes the upgraded node `n` active for its queue manager, and then the next node, which runs the old release unless `n` is the last.
-fn check_switches(client: Release<'_>, load: &Load, n: usize) -> Result<(), String> {
+fn check_switches(client: &Release, load: &Load, n: usize) -> Result<()> {
     for to in [n, n % NODES.len() + 1] {
         client.admin(n, "replica status --wait")?;
         client.admin(n, &format!("replica switch QM{n} --to node{to}"))?;
@@ -125,12 +146,7 @@ fn check_switches(client: Release<'_>, load: &Load, n: usize) -> Result<(), Stri
 }
 
 /// Kills node 2 while it leads QM2 and the definitions. Node 1 is upgraded and node 3 is not, so each vote and commit needs both releases.
-fn check_failover(
-    old: Release<'_>,
-    new: Release<'_>,
-    load: &Load,
-    node: &mut Process,
-) -> Result<(), String> {
+fn check_failover(old: &Release, new: &Release, load: &Load, node: &mut Node) -> Result<()> {
     old.admin(2, "replica status --wait")?;
     // Refused until the restarted node has caught up.
     eventually(|| old.admin(2, "cluster leader transfer node2"))?;
@@ -140,20 +156,17 @@ fn check_failover(
     node.kill();
     load.wait_for_traffic()?;
     eventually(|| old.mqsc(3, 2, "DEFINE QLOCAL(FAILOVER) REPLACE"))?;
-    *node = new.serve(2)?;
-    eventually(|| old.admin(2, "cluster health"))?;
+    serve(new, old, 2, node)?;
     old.mqsc(2, 2, "DELETE QLOCAL(FAILOVER)").map(drop)
 }
 
 /// Changes and queries each queue manager through each other node.
-fn check_forwarding(client: Release<'_>, prefix: &str) -> Result<(), String> {
+fn check_forwarding(client: &Release, prefix: &str) -> Result<()> {
     for (via, qmgr) in NODES.into_iter().flat_map(routes) {
         let queue = format!("{prefix}.VIA{via}");
         client.mqsc(via, qmgr, &format!("DEFINE QLOCAL({queue})"))?;
-        expect(
-            &client.mqsc(via, qmgr, "DISPLAY QSTATUS(STORED) CURDEPTH")?,
-            "CURDEPTH(1)",
-        )?;
+        let status = client.mqsc(via, qmgr, "DISPLAY QSTATUS(STORED) CURDEPTH")?;
+        expect(&status, "CURDEPTH(1)")?;
         client.mqsc(via, qmgr, &format!("DELETE QLOCAL({queue})"))?;
         let groups = format!("-m QM{qmgr} dlq groups");
         expect(&client.admin(via, &groups)?, "rejected")?;
@@ -162,15 +175,13 @@ fn check_forwarding(client: Release<'_>, prefix: &str) -> Result<(), String> {
 }
 
 /// Uses the old command line on what [`populate`] stored.
-fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
+fn check_stored(old: &Release, n: usize) -> Result<()> {
     let admin = |arguments: &str| old.admin(n, arguments);
     admin(&format!("config diff export{n}.mqsc"))?;
     expect(&admin("dlq list")?, "DEAD.LETTER.QUEUE")?;
     for command in ["browse", "export"] {
-        expect(
-            &admin(&format!("dlq {command} DEAD.LETTER.QUEUE"))?,
-            "rejected",
-        )?;
+        let listed = admin(&format!("dlq {command} DEAD.LETTER.QUEUE"))?;
+        expect(&listed, "rejected")?;
     }
     admin("dlq purge DEAD.LETTER.QUEUE --all --expect 1 --yes")?;
     admin("dlq undo --all --yes")?;
@@ -183,7 +194,7 @@ fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
     Ok(())
 }
 
-fn expect(output: &str, text: &str) -> Result<(), String> {
+fn expect(output: &str, text: &str) -> Result<()> {
     if output.contains(text) {
         return Ok(());
     }

@@ -41,7 +41,6 @@ impl Field<'_> {
                 Scalar::Binary(bytes) => variable(BINARY, bytes, out),
                 Scalar::String(text) => variable(STRING, text.as_bytes(), out),
                 Scalar::Symbol(text) => variable(0xa3, text.as_bytes(), out),
-                _ => fixed(NULL, &[]),
             },
         }
     }

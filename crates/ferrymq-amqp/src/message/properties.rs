@@ -36,7 +36,6 @@ pub(super) fn to_property<'a>(
         Scalar::Char(c) => (PropertyValue::String(c.into()), false),
         Scalar::Uuid(bytes) => (PropertyValue::String(uuid_text(bytes)), false),
         Scalar::Symbol(text) => (PropertyValue::String(text.to_owned()), false),
-        _ => return None,
     };
     Some((name, value, is_exact))
 }

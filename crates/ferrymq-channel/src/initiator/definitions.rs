@@ -81,6 +81,7 @@ impl Initiator {
                 Channel::Requester(requester) => self.adopt_requester(requester, effects),
                 Channel::Receiver(_)
                 | Channel::ServerConnection(_)
+                | Channel::Amqp(_)
                 | Channel::ClusterSender(_)
                 | Channel::ClusterReceiver(_) => {}
             }

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use ferrymq_engine::{Put, Reply, request};
-use ferrymq_types::{Message, Timestamp};
+use ferrymq_types::{Persistence, ReasonCode, Timestamp};
 
 use super::deliver::Current;
-use super::{Batch, Effects, Phase, REFUSED_BYTES_MAX, ReceiverEffect, ReceiverMca, Work};
-use crate::undelivered::MessageKind;
+use super::{Batch, Effects, Phase, REFUSED_BYTES_MAX, ReceiverEffect, ReceiverMca, Work, send};
 use crate::{
-    Answer, AskId, BatchConfirmed, BatchEnd, BatchMessage, CloseReason, ReceiverFrame, report,
+    Answer, AskId, BatchConfirmed, BatchEnd, BatchMessage, BindAccepted, Close, CloseReason,
+    ReceiverFrame, RoutedMessage, report,
 };
 
 /// Messages of a batch that are put before its end is here: nobody sees them sooner, and asking the queue manager costs as much
@@ -45,9 +45,8 @@ impl Together {
 #[derive(Debug)]
 pub(super) struct Committing {
     ask: AskId,
-    end: BatchEnd,
+    confirmed: BatchConfirmed,
     messages: u32,
-    dead_lettered: u32,
 }
 
 /// Commits that wait for the puts of the next batch, which has arrived whole, so that one sync makes them all durable.
@@ -83,16 +82,14 @@ impl ReceiverMca {
         effects: &mut Effects,
     ) {
         if let Err(text) = self.check_message(&message) {
-            self.protocol_error(text, effects);
-            return;
+            return self.protocol_error(text, effects);
         }
         if self.refused.is_some() && self.pending.bytes >= REFUSED_BYTES_MAX {
             let text = "too much data followed a refused message";
-            self.close(CloseReason::BatchRefused, text, effects);
-            return;
+            return self.close(Close::new(CloseReason::BatchRefused, text), effects);
         }
         self.received = message.number;
-        let bytes = message.message.data_length();
+        let bytes = message.routed.message.data_length();
         match self.batches.back_mut() {
             Some(batch) if !batch.ended => {
                 batch.messages = batch.messages.saturating_add(1);
@@ -108,46 +105,75 @@ impl ReceiverMca {
                 dead_lettered: 0,
             }),
         }
-        self.count_received(now, &message.message);
-        let m = &mut *message;
-        self.readdress(&m.message, &mut m.remote_queue, &m.remote_queue_manager);
+        self.take_in(now, &mut message.routed);
         self.pending.push(Work::Message(message));
         self.advance(now, effects);
     }
 
+    pub(super) fn fast_received(
+        &mut self,
+        now: Timestamp,
+        mut routed: Box<RoutedMessage>,
+        effects: &mut Effects,
+    ) {
+        if let Err(text) = self.check_fast(&routed) {
+            self.protocol_error(text, effects);
+        } else if self.tally_fast(now, effects) {
+            self.counters.fast_messages = self.counters.fast_messages.saturating_add(1);
+            self.take_in(now, &mut routed);
+            self.pending.push(Work::Fast(routed));
+            self.advance(now, effects);
+        }
+    }
+
+    fn take_in(&mut self, now: Timestamp, routed: &mut RoutedMessage) {
+        let bytes = u64::try_from(routed.message.data_length()).unwrap_or(u64::MAX);
+        self.counters.messages = self.counters.messages.saturating_add(1);
+        self.counters.bytes_received = self.counters.bytes_received.saturating_add(bytes);
+        self.last_message = Some(now);
+        self.readdress(routed);
+    }
+
+    /// The checks for every message. Returns the terms of the conversation.
+    fn check_routed(&self, routed: &RoutedMessage) -> Result<&BindAccepted, &'static str> {
+        let agreed = self
+            .agreed
+            .as_ref()
+            .ok_or("a message arrived before the bind")?;
+        if routed.message.data_length() > agreed.message_length_max as usize {
+            return Err("a message exceeds the negotiated maximum length");
+        }
+        Ok(agreed)
+    }
+
+    fn check_fast(&self, routed: &RoutedMessage) -> Result<(), &'static str> {
+        if !self.check_routed(routed)?.fast {
+            Err("a fast message arrived on an NPMSPEED(NORMAL) channel")
+        } else if routed.message.descriptor.persistence == Persistence::Persistent {
+            Err("a persistent message was sent as a fast message")
+        } else {
+            Ok(())
+        }
+    }
+
     fn check_message(&self, message: &BatchMessage) -> Result<(), &'static str> {
-        let Some(agreed) = &self.agreed else {
-            return Err("a message arrived before the bind");
-        };
+        let agreed = self.check_routed(&message.routed)?;
         if Some(message.number) != self.received.checked_add(1) {
             return Err("a message is out of sequence");
         }
         if message.batch.is_none() {
             return Err("a message has no batch id");
         }
-        if message.message.data_length()
-            > usize::try_from(agreed.message_length_max).unwrap_or(usize::MAX)
-        {
-            return Err("a message exceeds the negotiated maximum length");
-        }
-        match self.batches.back() {
-            Some(batch) if !batch.ended => {
-                if batch.id != message.batch {
-                    Err("a batch began before the last ended")
-                } else if batch.messages >= agreed.batch_size {
-                    Err("a batch exceeds the negotiated batch size")
-                } else {
-                    Ok(())
-                }
+        let unconfirmed = self.batches.len().saturating_add(self.committing.len());
+        match self.batches.back().filter(|batch| !batch.ended) {
+            Some(open) if open.id != message.batch => Err("a batch began before the last ended"),
+            Some(open) if open.messages >= agreed.batch_size => {
+                Err("a batch exceeds the negotiated batch size")
             }
-            Some(_) | None => {
-                let unconfirmed = self.batches.len().saturating_add(self.committing.len());
-                if unconfirmed < usize::try_from(agreed.batch_window).unwrap_or(usize::MAX) {
-                    Ok(())
-                } else {
-                    Err("unconfirmed batches exceed the negotiated window")
-                }
+            None if unconfirmed >= agreed.batch_window as usize => {
+                Err("unconfirmed batches exceed the negotiated window")
             }
+            Some(_) | None => Ok(()),
         }
     }
 
@@ -197,18 +223,8 @@ impl ReceiverMca {
             match next {
                 None => return self.idle(now, effects),
                 Some(Work::End(end)) => self.commit(end, effects),
-                Some(Work::Message(m)) => {
-                    let m = *m;
-                    let kind = MessageKind::in_batch(m.message.descriptor.persistence);
-                    let to = (m.remote_queue, m.remote_queue_manager);
-                    self.take_up(now, Some(m.number), kind, to, m.message, effects);
-                }
-                Some(Work::Fast(m)) => {
-                    let m = *m;
-                    let kind = MessageKind::NonPersistentFast;
-                    let to = (m.remote_queue, m.remote_queue_manager);
-                    self.take_up(now, None, kind, to, m.message, effects);
-                }
+                Some(Work::Message(m)) => self.take_up(now, Some(m.number), m.routed, effects),
+                Some(Work::Fast(routed)) => self.take_up(now, None, *routed, effects),
             }
         }
     }
@@ -235,17 +251,10 @@ impl ReceiverMca {
 
     /// Nothing can be done: an end that was asked for comes now, if no batch is open.
     fn idle(&mut self, now: Timestamp, effects: &mut Effects) {
-        match self.phase {
-            Phase::Running if self.ends_here() && self.committing.is_empty() => {
-                self.drain(now, effects);
-            }
-            Phase::Draining if self.partner_gone => self.finish(effects),
-            Phase::Unbound
-            | Phase::Binding(_)
-            | Phase::Running
-            | Phase::Draining
-            | Phase::Closing
-            | Phase::Closed => {}
+        if self.phase == Phase::Running && self.ends_here() && self.committing.is_empty() {
+            self.drain(now, effects);
+        } else if self.phase == Phase::Draining && self.partner_gone {
+            self.finish(effects);
         }
     }
 
@@ -293,7 +302,10 @@ impl ReceiverMca {
             Ok(Reply::PutsDone(done)) => together.remove_done(done),
             // The unit of work could not begin.
             Err(cause) => failure = Some(cause).filter(|_| !together.batch_is_over),
-            Ok(_) => return self.unexpected_answer("put messages", effects),
+            Ok(_) => {
+                let failure = ReasonCode::UNEXPECTED_ERROR.into();
+                return self.queue_manager_refused("put messages", failure, effects);
+            }
         }
         let failed = together.work;
         // The first of them is to be delivered by itself, the others behind it.
@@ -316,37 +328,38 @@ impl ReceiverMca {
                 let fast = together.work.iter().filter(|w| matches!(w, Work::Fast(_)));
                 fast.count()
             }
-            Some(Current::Deliver(d)) => usize::from(self.in_fast() && !d.is_dead_lettered()),
+            Some(Current::Deliver(d)) => {
+                let is_saved = d.disposal.as_ref().is_some_and(|it| it.is_dead_lettered);
+                usize::from(self.in_fast() && !is_saved)
+            }
             None => 0,
         }
     }
 
     /// Commits the batch and its last number in one write set. Nothing waits for the answer but its confirmation.
     fn commit(&mut self, end: BatchEnd, effects: &mut Effects) {
-        let (Some(agreed), Some(batch)) = (&self.agreed, self.batches.pop_front()) else {
+        let (Some(bind), Some(batch)) = (&self.bind, self.batches.pop_front()) else {
             return;
         };
         let request = request::CommitReceived {
-            channel: self.config.channel.base.name.clone(),
-            sender: agreed.partner_id,
+            channel: self.name(),
+            sender: bind.queue_manager_id,
             batch: end.batch,
             first_number: end.first_number,
             last_number: end.last_number,
         };
-        let ask = self.next_ask();
+        let (ask, request) = (self.next_ask(), request.into());
         self.committing.push_back(Committing {
             ask,
-            end,
-            messages: batch.messages,
-            dead_lettered: batch.dead_lettered,
-        });
-        self.withheld.push(
-            ReceiverEffect::Ask {
-                ask,
-                request: request.into(),
+            confirmed: BatchConfirmed {
+                batch: end.batch,
+                last_number: end.last_number,
+                dead_lettered: batch.dead_lettered,
             },
-            &batch,
-        );
+            messages: batch.messages,
+        });
+        let commit = ReceiverEffect::Ask { ask, request };
+        self.withheld.push(commit, &batch);
         let next = self.batches.front();
         let goes_on = self.stop.is_none() && self.pending.fast == 0;
         if !(goes_on && next.is_some_and(|next| self.withheld.waits_for(next))) {
@@ -365,51 +378,26 @@ impl ReceiverMca {
         let Some(place) = self.committing.iter().position(|c| c.ask == ask) else {
             return;
         };
-        match result {
-            Ok(Reply::Done) => {}
-            Ok(_) => return self.unexpected_answer("commit a batch", effects),
-            Err(failure) => return self.queue_manager_refused("commit a batch", failure, effects),
+        if let Err(failure) = result {
+            return self.queue_manager_refused("commit a batch", failure, effects);
         }
-        let committed: Vec<Committing> = self.committing.drain(..=place).collect();
-        for Committing {
-            end,
-            messages,
-            dead_lettered,
-            ..
-        } in committed
-        {
-            self.measures.batch_size.add(messages.into());
-            self.last_committed = end.last_number;
-            self.last_batch = end.batch;
+        for done in self.committing.drain(..=place) {
+            self.measures.batch_size.add(done.messages.into());
+            self.last_committed = done.confirmed.last_number;
+            self.last_batch = done.confirmed.batch;
             self.counters.batches = self.counters.batches.saturating_add(1);
-            let confirmed = BatchConfirmed {
-                batch: end.batch,
-                last_number: end.last_number,
-                dead_lettered,
-            };
-            effects.push(ReceiverEffect::Send(ReceiverFrame::BatchConfirmed(
-                confirmed,
-            )));
+            send(ReceiverFrame::BatchConfirmed(done.confirmed), effects);
         }
         self.send_refusal(now, effects);
         self.advance(now, effects);
     }
 }
 
-/// The put of a message, if it names a queue that there can be.
+/// The put of a message, if its destination is a name.
 fn put_of(work: &Work) -> Option<Put> {
-    let put = |message: &Message, queue: &str, queue_manager: &str, syncpoint| {
-        let name = report::destination(queue, queue_manager).ok()?;
-        Some(report::pass_on(message, name, syncpoint))
-    };
     match work {
-        Work::Message(m) => put(
-            &m.message,
-            &m.remote_queue,
-            &m.remote_queue_manager,
-            Some(m.batch),
-        ),
-        Work::Fast(m) => put(&m.message, &m.remote_queue, &m.remote_queue_manager, None),
+        Work::Message(m) => report::delivery(&m.routed, Some(m.batch)).ok(),
+        Work::Fast(routed) => report::delivery(routed, None).ok(),
         Work::End(_) => None,
     }
 }

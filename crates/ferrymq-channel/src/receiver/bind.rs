@@ -1,14 +1,14 @@
 //! How a conversation begins at the receiving end: the checks, the record, the answer.
 
-use ferrymq_engine::{ChannelRecords, Reply, SenderClaim, request};
+use ferrymq_engine::{Reply, SenderClaim, request};
 use ferrymq_objects::MessageSpeed;
-use ferrymq_types::{ReasonCode, Timestamp};
+use ferrymq_types::{ReasonCode, ReceiverRow, Timestamp};
 
-use super::{Agreed, Effects, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer};
+use super::{Effects, Phase, ReceiverMca, ReceiverTimer, send};
 use crate::mca::agreed_compression;
 use crate::sequence::{mismatch, next_shown};
 use crate::{
-    Answer, Bind, BindAccepted, ChannelState, CloseReason, Event, PRODUCT_VERSION,
+    Answer, Bind, BindAccepted, ChannelState, Close, CloseReason, Event, PRODUCT_VERSION,
     PROTOCOL_VERSION, ReceiverFrame, silence_limit,
 };
 
@@ -26,21 +26,18 @@ impl ReceiverMca {
     pub(super) fn bind_received(&mut self, bind: Bind, effects: &mut Effects) {
         self.set_state(ChannelState::Binding, effects);
         if let Err((reason, text)) = self.check_bind(&bind) {
-            self.report(Event::NegotiationFailed { text: text.clone() }, effects);
-            self.close(reason, text, effects);
-            return;
+            self.report(Event::NegotiationFailed(text.clone()), effects);
+            return self.close(Close::new(reason, text), effects);
         }
-        self.ask(
-            request::OpenReceiver {
-                channel: bind.channel.clone(),
-                sender: bind.queue_manager_id,
-                sender_name: bind.queue_manager.clone(),
-                generation: bind.generation,
-                claim: claim(&bind),
-            },
-            effects,
-        );
-        self.phase = Phase::Binding(Box::new(bind));
+        let request = request::OpenReceiver {
+            channel: bind.channel.clone(),
+            sender: bind.queue_manager_id,
+            sender_name: bind.queue_manager.clone(),
+            generation: bind.generation,
+            claim: claim(&bind),
+        };
+        self.ask(request, effects);
+        (self.phase, self.bind) = (Phase::Binding, Some(bind));
     }
 
     /// Whether this end can speak as proposed.
@@ -80,114 +77,72 @@ impl ReceiverMca {
         Ok(())
     }
 
-    /// The queue manager said what it has of the channel.
-    pub(super) fn opened(
-        &mut self,
-        now: Timestamp,
-        bind: &Bind,
-        result: Answer,
-        effects: &mut Effects,
-    ) {
+    /// The queue manager has answered with its record of the channel.
+    pub(super) fn opened(&mut self, now: Timestamp, result: Answer, effects: &mut Effects) {
+        let Some(bind) = self.bind.clone() else {
+            return;
+        };
         let row = match result {
-            Ok(Reply::Receiver(state)) => state.row,
-            Ok(Reply::Channels(ChannelRecords { receivers, .. })) => {
-                let newer = receivers.into_iter().find(|row| {
-                    row.channel == bind.channel
-                        && row.sender == bind.queue_manager_id
-                        && row.generation > bind.generation
-                });
-                let Some(row) = newer else {
-                    return self.unexpected_answer("open the channel", effects);
-                };
-                row
-            }
-            Ok(_) => {
-                self.unexpected_answer("open the channel", effects);
-                return;
-            }
+            Ok(Reply::Receiver(state)) => Some(state.row),
+            Ok(Reply::Channels(rows)) => rows.receivers.into_iter().find(|row| {
+                row.channel == bind.channel
+                    && row.sender == bind.queue_manager_id
+                    && row.generation > bind.generation
+            }),
+            Ok(_) => None,
+            // The sender's generation is outdated. The report needs this end's numbers.
             Err(failure) if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR => {
-                // The sender's generation is outdated. The report needs this end's numbers.
-                self.ask(request::ChannelRows, effects);
-                return;
+                return self.ask(request::ChannelRows, effects);
             }
             Err(failure) => {
-                self.queue_manager_refused("open the channel", failure, effects);
-                return;
+                return self.queue_manager_refused("open the channel", failure, effects);
             }
         };
-        let Some(text) = mismatch(&row, bind.generation, &claim(bind)) else {
-            return self.accept(now, bind, row.last_committed, row.last_batch, effects);
+        let Some(row) = row else {
+            let failure = ReasonCode::UNEXPECTED_ERROR.into();
+            return self.queue_manager_refused("open the channel", failure, effects);
         };
-        let event = Event::SequenceError {
-            here: row.last_committed,
-            there: bind.last_confirmed,
-            text: text.clone(),
-        };
-        self.report(event, effects);
-        self.details.last_committed = Some(row.last_committed);
-        self.close(CloseReason::SequenceError, text, effects);
+        match mismatch(&row, bind.generation, &claim(&bind)) {
+            Some(text) => {
+                self.sequence_error(row.last_committed, bind.last_confirmed, text, effects)
+            }
+            None => self.accept(now, &bind, &row, effects),
+        }
     }
 
-    fn accept(
-        &mut self,
-        now: Timestamp,
-        bind: &Bind,
-        last_committed: u64,
-        last_batch: ferrymq_types::UnitOfWorkId,
-        effects: &mut Effects,
-    ) {
-        let channel = &self.config.channel;
-        let fast = bind.fast && channel.non_persistent_message_speed == MessageSpeed::Fast;
-        let batch_size = bind
-            .batch_size
-            .min(channel.batch_size)
-            .min(self.config.max_uncommitted_messages)
-            .max(1);
-        let batch_window = bind.batch_window.min(channel.batch_window).max(1);
-        let message_length_max = bind
-            .message_length_max
-            .min(self.config.message_length_max());
-        let heartbeat_interval = bind.heartbeat_interval.max(channel.base.heartbeat_interval);
-        let message_compression =
-            agreed_compression(&bind.message_compression, &channel.message_compression);
-        self.received = last_committed;
-        self.last_committed = last_committed;
-        self.last_batch = last_batch;
+    fn accept(&mut self, now: Timestamp, bind: &Bind, row: &ReceiverRow, effects: &mut Effects) {
+        let (config, channel) = (&self.config, &self.config.channel);
+        let batch_size = channel.batch_size.min(config.max_uncommitted_messages);
+        let accepted = BindAccepted {
+            queue_manager: config.queue_manager.clone(),
+            queue_manager_id: config.queue_manager_id,
+            last_committed: row.last_committed,
+            last_batch: row.last_batch,
+            batch_size: bind.batch_size.min(batch_size).max(1),
+            batch_window: bind.batch_window.min(channel.batch_window).max(1),
+            message_length_max: bind.message_length_max.min(config.message_length_max()),
+            heartbeat_interval: bind.heartbeat_interval.max(channel.base.heartbeat_interval),
+            fast: bind.fast && channel.non_persistent_message_speed == MessageSpeed::Fast,
+            message_compression: agreed_compression(
+                &bind.message_compression,
+                &channel.message_compression,
+            ),
+            product_version: PRODUCT_VERSION,
+            fast_received: self.fast_count().map(|count| count.received),
+            is_fast_count_complete: self.tally.as_ref().is_some_and(|it| it.is_complete),
+        };
+        self.received = row.last_committed;
+        self.last_committed = row.last_committed;
+        self.last_batch = row.last_batch;
         self.started = Some(now);
-        self.agreed = Some(Agreed {
-            partner: bind.queue_manager.clone(),
-            partner_id: bind.queue_manager_id,
-            generation: bind.generation,
-            batch_size,
-            batch_window,
-            message_length_max,
-            heartbeat_interval,
-            fast,
-            message_compression,
-            partner_version: bind.product_version,
-        });
+        self.agreed = Some(accepted.clone());
         self.phase = Phase::Running;
         self.report(Event::Starting, effects);
-        effects.push(ReceiverEffect::Send(ReceiverFrame::BindAccepted(
-            BindAccepted {
-                queue_manager: self.config.queue_manager.clone(),
-                queue_manager_id: self.config.queue_manager_id,
-                last_committed,
-                last_batch,
-                batch_size,
-                batch_window,
-                message_length_max,
-                heartbeat_interval,
-                fast,
-                message_compression,
-                product_version: PRODUCT_VERSION,
-            },
-        )));
+        send(ReceiverFrame::BindAccepted(accepted), effects);
         self.set_state(ChannelState::Running, effects);
         self.arm_heartbeat(now, effects);
-        if let Some(limit) = silence_limit(heartbeat_interval) {
-            let at = now.saturating_add(limit);
-            self.set_timer(ReceiverTimer::Silence, at, effects);
+        if let Some(limit) = silence_limit(self.heartbeat_interval()) {
+            self.set_timer(ReceiverTimer::Silence, now.saturating_add(limit), effects);
         }
     }
 }

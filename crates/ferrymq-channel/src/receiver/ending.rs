@@ -4,7 +4,7 @@ use ferrymq_engine::request;
 use ferrymq_types::Timestamp;
 
 use super::{
-    Current, DRAIN_MAX, Effects, Pending, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer,
+    Current, DRAIN_MAX, Effects, Pending, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer, send,
 };
 use crate::{ChannelState, Close, CloseReason, Event, ReceiverFrame, StopMode, StopStatus};
 
@@ -20,15 +20,9 @@ impl ReceiverMca {
         if self.stop.replace(status).is_none() {
             self.finishing = self.batches.front().map(|b| b.id);
         }
-        let at_once = match mode {
-            StopMode::Force | StopMode::Terminate => true,
-            // Not bound yet: there is nothing to finish.
-            StopMode::Quiesce => matches!(self.phase, Phase::Unbound | Phase::Binding(_)),
-        };
-        if at_once {
-            self.send_stop_close(effects);
-            self.finish(effects);
-            return;
+        // Before the bind there is nothing to finish.
+        if mode != StopMode::Quiesce || matches!(self.phase, Phase::Unbound | Phase::Binding) {
+            return self.close(self.stop_close(), effects);
         }
         self.set_state(ChannelState::Stopping, effects);
         if self.is_waiting_for_message_retry() {
@@ -41,23 +35,23 @@ impl ReceiverMca {
     /// Ends the conversation in good order. What is here of batches that were not begun is dropped; the sender has it.
     pub(super) fn drain(&mut self, now: Timestamp, effects: &mut Effects) {
         self.back_out(effects);
-        self.send_stop_close(effects);
+        send(ReceiverFrame::Close(self.stop_close()), effects);
         self.phase = Phase::Draining;
         self.set_timer(ReceiverTimer::Drain, now.saturating_add(DRAIN_MAX), effects);
     }
 
-    fn send_stop_close(&mut self, effects: &mut Effects) {
-        let close = match self.stop {
-            Some(StopStatus::Stopped) => Close::new(
+    fn stop_close(&self) -> Close {
+        if self.stop == Some(StopStatus::Stopped) {
+            Close::new(
                 CloseReason::ChannelStopped,
                 "the channel is stopped at this end",
-            ),
-            Some(StopStatus::Inactive) | None => Close::new(
+            )
+        } else {
+            Close::new(
                 CloseReason::QueueManagerStopping,
                 "the channel was ended at this end",
-            ),
-        };
-        effects.push(ReceiverEffect::Send(ReceiverFrame::Close(close)));
+            )
+        }
     }
 
     /// The partner is gone: the fast messages that came are finished, then it is over.
@@ -92,15 +86,9 @@ impl ReceiverMca {
             && batch.begun
         {
             // Nobody waits for the answer: the end of the connection backs it out as well.
-            let ask = self.next_ask();
-            let request = request::BackOut {
-                id: batch.id,
-                cause: None,
-            };
-            effects.push(ReceiverEffect::Ask {
-                ask,
-                request: request.into(),
-            });
+            let (ask, id, cause) = (self.next_ask(), batch.id, None);
+            let request = request::BackOut { id, cause }.into();
+            effects.push(ReceiverEffect::Ask { ask, request });
         }
         self.refused = None;
         self.pending.drop_batch();
@@ -114,9 +102,7 @@ impl ReceiverMca {
             return;
         }
         if self.take_unreported() && !self.disconnected {
-            effects.push(ReceiverEffect::Send(ReceiverFrame::Heartbeat {
-                answer: true,
-            }));
+            send(ReceiverFrame::Heartbeat { answer: true }, effects);
         }
         let lost = self.pending.fast.saturating_add(self.fast_in_hand());
         self.back_out(effects);
@@ -124,7 +110,7 @@ impl ReceiverMca {
         self.pending = Pending::default();
         if lost > 0 {
             let count = u64::try_from(lost).unwrap_or(u64::MAX);
-            self.counters.fast_lost = self.counters.fast_lost.saturating_add(count);
+
             self.report(Event::FastLost { count }, effects);
         }
         for timer in core::mem::take(&mut self.timers) {
@@ -141,20 +127,13 @@ impl ReceiverMca {
     }
 
     /// Tells the partner why, and ends.
-    pub(super) fn close(
-        &mut self,
-        reason: CloseReason,
-        text: impl Into<String>,
-        effects: &mut Effects,
-    ) {
-        effects.push(ReceiverEffect::Send(ReceiverFrame::Close(Close::new(
-            reason, text,
-        ))));
+    pub(super) fn close(&mut self, close: Close, effects: &mut Effects) {
+        send(ReceiverFrame::Close(close), effects);
         self.finish(effects);
     }
 
     pub(super) fn protocol_error(&mut self, text: &str, effects: &mut Effects) {
-        self.report(Event::InvalidData { text: text.into() }, effects);
-        self.close(CloseReason::ProtocolError, text, effects);
+        self.report(Event::InvalidData(text.into()), effects);
+        self.close(Close::new(CloseReason::ProtocolError, text), effects);
     }
 }

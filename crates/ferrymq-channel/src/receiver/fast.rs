@@ -7,9 +7,10 @@ use core::time::Duration;
 use ferrymq_engine::Reply;
 use ferrymq_types::Timestamp;
 
-use super::deliver::{Current, Step};
+use super::deliver::Current;
+use super::refusal::SUPERSEDED;
 use super::{Effects, ReceiverInput, ReceiverMca, ReceiverTimer};
-use crate::{CloseReason, FastCount, StopMode};
+use crate::{Close, CloseReason, FastCount, StopMode};
 
 /// The sender learns of a fast message's arrival within this time. Only that knowledge survives a crash of this end.
 const REPORT_DELAY: Duration = Duration::from_millis(100);
@@ -17,15 +18,11 @@ const REPORT_DELAY: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(super) struct Tally {
     count: FastCount,
+    /// The count includes every message of the sender's previous connection.
+    pub(super) is_complete: bool,
     is_reported: bool,
     /// A newer conversation continues the count.
     is_handed_on: bool,
-}
-
-impl Tally {
-    pub(super) const fn received(&self) -> u64 {
-        self.count.received
-    }
 }
 
 impl ReceiverMca {
@@ -41,7 +38,7 @@ impl ReceiverMca {
         self.continue_saved_count(count, known);
     }
 
-    /// Its count of fast messages, if the sender keeps one.
+    /// Its count of fast messages, if the sender keeps one. The number received travels with each of its frames.
     #[must_use]
     pub fn fast_count(&self) -> Option<FastCount> {
         self.tally.as_ref().map(|tally| tally.count)
@@ -49,13 +46,15 @@ impl ReceiverMca {
 
     /// As [`ReceiverMca::continue_count`], from the final count of a machine that no longer exists.
     pub fn continue_saved_count(&mut self, mut count: FastCount, saved: Option<FastCount>) {
-        if let Some(saved) = saved.filter(|saved| saved.id == count.id) {
-            self.details.is_fast_count_complete = saved.binds < count.binds;
+        let saved = saved.filter(|saved| saved.id == count.id);
+        let is_complete = saved.is_some_and(|saved| saved.binds < count.binds);
+        if let Some(saved) = saved {
             count.received = count.received.max(saved.received);
             count.binds = count.binds.min(saved.binds);
         }
         self.tally = Some(Tally {
             count,
+            is_complete,
             is_reported: true,
             is_handed_on: false,
         });
@@ -67,17 +66,13 @@ impl ReceiverMca {
             return true;
         };
         if tally.is_handed_on {
-            let text = "a newer connection has replaced this one";
-            self.close(CloseReason::Superseded, text, effects);
+            self.close(Close::new(CloseReason::Superseded, SUPERSEDED), effects);
             return false;
         }
         tally.count.received = tally.count.received.saturating_add(1);
         if core::mem::take(&mut tally.is_reported) {
-            self.set_timer(
-                ReceiverTimer::Heartbeat,
-                now.saturating_add(REPORT_DELAY),
-                effects,
-            );
+            let at = now.saturating_add(REPORT_DELAY);
+            self.set_timer(ReceiverTimer::Heartbeat, at, effects);
         }
         true
     }
@@ -97,7 +92,7 @@ impl ReceiverMca {
                         together.remove_done(done)
                     }
                     (Some(Current::Deliver(d)), Ok(_))
-                        if !matches!(d.step, Step::Report | Step::ReportDeadLetter) =>
+                        if d.disposal.as_ref().is_none_or(|it| !it.is_reporting()) =>
                     {
                         self.current = None
                     }

@@ -17,21 +17,19 @@ mod refusal;
 use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_engine::Request;
-use ferrymq_objects::MessageCompression;
-use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp, UnitOfWorkId};
+use ferrymq_types::{ChannelName, Timestamp, UnitOfWorkId};
 
 use crate::mca::ACTIVITY_GAP_MAX;
 use crate::{
-    AskId, BatchEnd, BatchMessage, ChannelFault, ChannelState, ChannelStatus, Close, CloseReason,
-    Counters, DeadLetterSetting, Event, FastMessage, Measures, ReceiverConfig, ReceiverDetails,
-    ReceiverFrame, SenderFrame, StopStatus, silence_limit,
+    AskId, BatchEnd, BatchMessage, Bind, BindAccepted, ChannelFault, ChannelState, ChannelStatus,
+    Close, CloseReason, Counters, DeadLetterSetting, Event, Measures, ReceiverConfig,
+    ReceiverFrame, RoutedMessage, SenderFrame, StopStatus, silence_limit, undelivered,
 };
 
 use batches::{Committing, Withheld};
-use deliver::{Current, Step};
+use deliver::Current;
 use fast::Tally;
 pub use io::{ReceiverEffect, ReceiverInput, ReceiverTimer};
-use refusal::Refusing;
 
 /// Frames that may wait here before [`ReceiverMca::wants_frames`] says no.
 const PENDING_MAX: usize = 256;
@@ -44,12 +42,12 @@ const REFUSED_BYTES_MAX: usize = 512 * 1024 * 1024;
 const DRAIN_MAX: core::time::Duration = core::time::Duration::from_secs(10);
 
 /// Where the conversation is.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     /// Nothing came yet.
     Unbound,
     /// The queue manager was asked for the channel's record.
-    Binding(Box<crate::Bind>),
+    Binding,
     /// Messages come.
     Running,
     /// Closed by this end in good order: fast messages that are under way are still taken, nothing else.
@@ -58,21 +56,6 @@ enum Phase {
     Closing,
     /// Over.
     Closed,
-}
-
-/// What both ends use.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Agreed {
-    partner: QueueManagerName,
-    partner_id: QueueManagerId,
-    generation: u64,
-    batch_size: u32,
-    batch_window: u32,
-    message_length_max: u32,
-    heartbeat_interval: u32,
-    fast: bool,
-    message_compression: MessageCompression,
-    partner_version: u32,
 }
 
 /// A batch that is not committed.
@@ -94,14 +77,14 @@ struct Batch {
 #[derive(Debug)]
 enum Work {
     Message(Box<BatchMessage>),
-    Fast(Box<FastMessage>),
+    Fast(Box<RoutedMessage>),
     End(BatchEnd),
 }
 
 impl Work {
     fn bytes(&self) -> usize {
         let message = match self {
-            Self::Message(m) => &m.message,
+            Self::Message(m) => &m.routed.message,
             Self::Fast(m) => &m.message,
             Self::End(_) => return 0,
         };
@@ -178,7 +161,9 @@ pub struct ReceiverMca {
     stop: Option<StopStatus>,
     /// The batch that is finished before a stop that was asked for.
     finishing: Option<UnitOfWorkId>,
-    agreed: Option<Agreed>,
+    bind: Option<Bind>,
+    /// The answer to the bind.
+    agreed: Option<BindAccepted>,
     /// The number of the last message that was taken in, in this conversation or before it.
     received: u64,
     last_committed: u64,
@@ -206,8 +191,7 @@ pub struct ReceiverMca {
     /// The sender's count of fast messages, if it keeps one.
     tally: Option<Tally>,
     /// A refusal that waits for the confirmations of earlier batches.
-    refusing: Option<Refusing>,
-    details: ReceiverDetails,
+    refusing: Option<Close>,
     fault: Option<ChannelFault>,
     last_received: Timestamp,
     /// When bytes last moved on the connection.
@@ -221,6 +205,10 @@ pub struct ReceiverMca {
 
 type Effects = Vec<ReceiverEffect>;
 
+fn send(frame: ReceiverFrame, effects: &mut Effects) {
+    effects.push(ReceiverEffect::Send(frame));
+}
+
 impl ReceiverMca {
     /// A machine for one conversation, made when the partner's first frame is there and it is known that the partner may use
     /// the channel (certificate, `SSLPEER`, `CHLAUTH`) and that the channel is not stopped.
@@ -232,6 +220,7 @@ impl ReceiverMca {
             state: ChannelState::Inactive,
             stop: None,
             finishing: None,
+            bind: None,
             agreed: None,
             received: 0,
             last_committed: 0,
@@ -251,7 +240,7 @@ impl ReceiverMca {
             disconnected: false,
             tally: None,
             refusing: None,
-            details: ReceiverDetails::default(),
+
             fault: None,
             last_received: Timestamp::ZERO,
             last_activity: Timestamp::ZERO,
@@ -288,25 +277,14 @@ impl ReceiverMca {
         self.state
     }
 
-    /// The definition and the queue manager that it was made with.
-    #[must_use]
-    pub const fn config(&self) -> &ReceiverConfig {
-        &self.config
+    fn name(&self) -> ChannelName {
+        self.config.channel.base.name.clone()
     }
 
     /// Why it is paused, or why the conversation failed.
     #[must_use]
     pub const fn fault(&self) -> Option<&ChannelFault> {
         self.fault.as_ref()
-    }
-
-    /// The data to send with each of its frames.
-    #[must_use]
-    pub fn details(&self) -> ReceiverDetails {
-        ReceiverDetails {
-            fast_received: self.tally.as_ref().map(Tally::received),
-            ..self.details
-        }
     }
 
     /// Follows a change of the queue manager's `DEADQ`.
@@ -342,11 +320,14 @@ impl ReceiverMca {
                 self.advance(now, effects);
             }
             ReceiverInput::Answered { ask, result } => {
-                if self.waiting == Some(ask) {
-                    self.waiting = None;
-                    self.answered(now, result, effects);
-                } else {
+                if self.waiting.take_if(|it| *it == ask).is_none() {
                     self.commit_answered(now, ask, result, effects);
+                } else if self.phase == Phase::Binding {
+                    self.opened(now, result, effects);
+                } else if matches!(self.current, Some(Current::Together(_))) {
+                    self.put_together_answered(now, result, effects);
+                } else {
+                    self.delivery_answered(now, result, effects);
                 }
             }
             ReceiverInput::TimerFired(timer) => {
@@ -356,12 +337,10 @@ impl ReceiverMca {
             }
             ReceiverInput::Disconnected { text } => {
                 if self.phase != Phase::Draining {
-                    self.report(Event::ConnectionClosed { text }, effects);
+                    self.report(Event::ConnectionClosed(text), effects);
                 }
                 self.disconnected = true;
-                self.back_out(effects);
-                self.phase = Phase::Draining;
-                self.drain_ends(now, effects);
+                self.partner_left(now, effects);
             }
             ReceiverInput::StopRequested { mode, status } => {
                 self.stop_requested(now, mode, status, effects);
@@ -370,14 +349,12 @@ impl ReceiverMca {
     }
 
     fn frame_received(&mut self, now: Timestamp, frame: SenderFrame, effects: &mut Effects) {
-        match (&self.phase, frame) {
+        match (self.phase, frame) {
             (Phase::Closing | Phase::Closed, _) => {}
             (_, SenderFrame::Close(close)) => self.partner_closed(now, &close, effects),
             (_, SenderFrame::Heartbeat { answer: true }) => {}
             (_, SenderFrame::Heartbeat { answer: false }) => {
-                effects.push(ReceiverEffect::Send(ReceiverFrame::Heartbeat {
-                    answer: true,
-                }))
+                send(ReceiverFrame::Heartbeat { answer: true }, effects);
             }
             (Phase::Unbound, SenderFrame::Bind(bind)) => self.bind_received(bind, effects),
             (Phase::Running, SenderFrame::Message(message)) => {
@@ -404,13 +381,13 @@ impl ReceiverMca {
                 SenderFrame::Message(_) | SenderFrame::BatchEnd(_) | SenderFrame::Withdraw(_),
             ) => {}
             (
-                Phase::Unbound | Phase::Binding(_),
+                Phase::Unbound | Phase::Binding,
                 SenderFrame::Message(_)
                 | SenderFrame::BatchEnd(_)
                 | SenderFrame::Withdraw(_)
                 | SenderFrame::Fast(_),
             ) => self.protocol_error("a message arrived before the bind", effects),
-            (Phase::Binding(_) | Phase::Running | Phase::Draining, SenderFrame::Bind(_)) => {
+            (Phase::Binding | Phase::Running | Phase::Draining, SenderFrame::Bind(_)) => {
                 self.protocol_error("a second bind", effects);
             }
         }
@@ -418,29 +395,19 @@ impl ReceiverMca {
 
     fn partner_closed(&mut self, now: Timestamp, close: &Close, effects: &mut Effects) {
         if self.phase == Phase::Draining {
-            self.drain_ends(now, effects);
-            return;
+            return self.drain_ends(now, effects);
         }
-        match close.reason {
-            CloseReason::Normal => self.report(Event::Ended, effects),
-            CloseReason::ChannelUnknown
-            | CloseReason::ChannelWrongType
-            | CloseReason::ChannelStopped
-            | CloseReason::NotAuthorized
-            | CloseReason::SequenceWrap
-            | CloseReason::SequenceError
-            | CloseReason::Superseded
-            | CloseReason::QueueManagerStopping
-            | CloseReason::BatchRefused
-            | CloseReason::ProtocolError
-            | CloseReason::WrongQueueManager
-            | CloseReason::CallsBack
-            | CloseReason::InUse => {
-                let text = format!("{:?}: {}", close.reason, close.text);
-                self.report(Event::PartnerClosed { text }, effects);
-            }
-        }
-        // The fast messages that have arrived are put, whatever the reason.
+        let event = if close.reason == CloseReason::Normal {
+            Event::Ended
+        } else {
+            Event::PartnerClosed(format!("{:?}: {}", close.reason, close.text))
+        };
+        self.report(event, effects);
+        self.partner_left(now, effects);
+    }
+
+    /// The fast messages that have arrived are put, whatever the reason.
+    fn partner_left(&mut self, now: Timestamp, effects: &mut Effects) {
         self.back_out(effects);
         self.phase = Phase::Draining;
         self.drain_ends(now, effects);
@@ -448,14 +415,16 @@ impl ReceiverMca {
 
     fn timer_fired(&mut self, now: Timestamp, timer: ReceiverTimer, effects: &mut Effects) {
         match timer {
-            ReceiverTimer::MessageRetry => self.retry_message(now, effects),
+            ReceiverTimer::MessageRetry if self.is_waiting_for_message_retry() => {
+                self.put(now, effects)
+            }
+            ReceiverTimer::MessageRetry => {}
             ReceiverTimer::Heartbeat => {
                 // The sender's own heartbeat may be waiting behind a long message.
                 let is_arriving = self.last_activity > self.last_received
                     && now.since(self.last_activity) < ACTIVITY_GAP_MAX;
                 if self.take_unreported() || self.is_busy() || is_arriving {
-                    let heartbeat = ReceiverFrame::Heartbeat { answer: true };
-                    effects.push(ReceiverEffect::Send(heartbeat));
+                    send(ReceiverFrame::Heartbeat { answer: true }, effects);
                 }
                 self.arm_heartbeat(now, effects);
             }
@@ -487,11 +456,7 @@ impl ReceiverMca {
     }
 
     fn silence(&mut self, now: Timestamp, effects: &mut Effects) {
-        let Some(limit) = self
-            .agreed
-            .as_ref()
-            .and_then(|a| silence_limit(a.heartbeat_interval))
-        else {
+        let Some(limit) = silence_limit(self.heartbeat_interval()) else {
             return;
         };
         let silent = now.since(self.last_heard());
@@ -507,8 +472,13 @@ impl ReceiverMca {
         }
     }
 
+    /// `HBINT` in use, seconds; 0 is none.
+    fn heartbeat_interval(&self) -> u32 {
+        self.agreed.as_ref().map_or(0, |a| a.heartbeat_interval)
+    }
+
     fn arm_heartbeat(&mut self, now: Timestamp, effects: &mut Effects) {
-        let seconds = self.agreed.as_ref().map_or(0, |a| a.heartbeat_interval);
+        let seconds = self.heartbeat_interval();
         if seconds > 0 {
             let at = now.saturating_add(core::time::Duration::from_secs(seconds.into()));
             self.set_timer(ReceiverTimer::Heartbeat, at, effects);
@@ -529,8 +499,9 @@ impl ReceiverMca {
     }
 
     fn report(&mut self, event: Event, effects: &mut Effects) {
-        if event.severity() != crate::Severity::Information {
-            self.last_error = format!("{}: {event}", event.id());
+        undelivered::count(&event, &mut self.counters);
+        if let Some(text) = event.as_last_error() {
+            self.last_error = text;
         }
         // A sender that closes after a refusal adds nothing to its cause.
         if self.refused.is_none()
@@ -563,15 +534,15 @@ impl ReceiverMca {
     #[must_use]
     pub fn status(&self) -> ChannelStatus {
         let agreed = self.agreed.as_ref();
-        let batch = self.batches.front();
+        let (bind, batch) = (agreed.and(self.bind.as_ref()), self.batches.front());
         ChannelStatus {
             channel: self.config.channel.base.name.clone(),
             state: self.state,
             substate: self.substate(),
             stop_requested: self.stop.is_some() && self.phase != Phase::Closed,
             connection_name: self.config.connection_name.clone(),
-            partner: agreed.map(|a| a.partner.clone()),
-            partner_version: agreed.map_or(0, |a| a.partner_version),
+            partner: bind.map(|b| b.queue_manager.clone()),
+            partner_version: bind.map_or(0, |b| b.product_version),
             transmission_queue: None,
             peer: self.config.peer.clone(),
             in_doubt: false,
@@ -584,7 +555,7 @@ impl ReceiverMca {
             }),
             last_batch: self.last_batch,
             last_number: self.last_committed,
-            generation: agreed.map_or(0, |a| a.generation),
+            generation: bind.map_or(0, |b| b.generation),
             started: self.started,
             last_message: self.last_message,
             short_retries_left: 0,
@@ -607,21 +578,13 @@ impl ReceiverMca {
 
     /// `SUBSTATE`, in the words of IBM MQ.
     fn substate(&self) -> &'static str {
-        match (&self.phase, &self.current) {
-            (Phase::Unbound | Phase::Binding(_), _) => "NEGOTIATING",
-            (Phase::Closing | Phase::Closed, _) => "",
-            (Phase::Running | Phase::Draining, None) if self.committing.is_empty() => "RECEIVE",
-            (Phase::Running | Phase::Draining, None) => "END_OF_BATCH",
-            (Phase::Running | Phase::Draining, Some(Current::Together(_))) => "MQPUT",
-            (Phase::Running | Phase::Draining, Some(Current::Deliver(d))) => match d.step {
-                Step::RetryWait => "MESSAGE_RETRY",
-                Step::Begin
-                | Step::Put
-                | Step::DeadLetter { .. }
-                | Step::Report
-                | Step::ReportDeadLetter
-                | Step::Discard => "MQPUT",
-            },
+        match self.phase {
+            Phase::Unbound | Phase::Binding => "NEGOTIATING",
+            Phase::Closing | Phase::Closed => "",
+            _ if self.is_waiting_for_message_retry() => "MESSAGE_RETRY",
+            _ if self.current.is_some() => "MQPUT",
+            Phase::Running | Phase::Draining if self.committing.is_empty() => "RECEIVE",
+            Phase::Running | Phase::Draining => "END_OF_BATCH",
         }
     }
 }

@@ -3,45 +3,36 @@
 use ferrymq_engine::Failure;
 use ferrymq_types::{ReasonCode, Timestamp};
 
-use super::{DRAIN_MAX, Effects, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer};
+use super::{DRAIN_MAX, Effects, Phase, ReceiverMca, ReceiverTimer, send};
 use crate::frame::BATCH_TOO_LARGE;
 use crate::{BatchRefusal, Close, CloseReason, Event, ReceiverFrame, RefusalCause};
 
-/// A refusal that was not sent yet.
-#[derive(Debug)]
-pub(super) struct Refusing {
-    refusal: BatchRefusal,
-    text: String,
-}
+pub(super) const SUPERSEDED: &str = "a newer connection has replaced this one";
 
 /// What the sender is told when the queue manager fails with `reason`.
-pub(super) fn close_for(reason: ReasonCode, is_binding: bool) -> Close {
+fn close_for(reason: ReasonCode, is_binding: bool) -> Close {
     const STOPS: [ReasonCode; 4] = [
         ReasonCode::Q_MGR_QUIESCING,
         ReasonCode::Q_MGR_STOPPING,
         ReasonCode::STOPPING,
         ReasonCode::CONNECTION_BROKEN,
     ];
-    if reason == ReasonCode::CHANNEL_SUPERSEDED {
-        Close::new(
-            CloseReason::Superseded,
-            "a newer connection has replaced this one",
-        )
-    } else if reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-        Close::new(CloseReason::SequenceError, "the batch is out of sequence")
-    } else if is_binding || STOPS.contains(&reason) {
-        Close::new(
+    let (cause, text) = match reason {
+        ReasonCode::CHANNEL_SUPERSEDED => (CloseReason::Superseded, SUPERSEDED),
+        ReasonCode::CHANNEL_SEQUENCE_ERROR => {
+            (CloseReason::SequenceError, "the batch is out of sequence")
+        }
+        _ if is_binding || STOPS.contains(&reason) => (
             CloseReason::QueueManagerStopping,
             "the queue manager is not accepting messages",
-        )
-    } else if reason == ReasonCode::SYNCPOINT_LIMIT_REACHED {
-        Close::new(CloseReason::BatchRefused, BATCH_TOO_LARGE)
-    } else {
-        Close::new(
-            CloseReason::BatchRefused,
-            format!("the queue manager cannot accept the batch: {reason}"),
-        )
-    }
+        ),
+        ReasonCode::SYNCPOINT_LIMIT_REACHED => (CloseReason::BatchRefused, BATCH_TOO_LARGE),
+        _ => {
+            let text = format!("the queue manager cannot accept the batch: {reason}");
+            return Close::new(CloseReason::BatchRefused, text);
+        }
+    };
+    Close::new(cause, text)
 }
 
 impl ReceiverMca {
@@ -49,6 +40,35 @@ impl ReceiverMca {
     pub(super) fn follows_others(&self) -> bool {
         let numbers = self.current_number().zip(self.batches.front());
         numbers.is_some_and(|(number, batch)| number > batch.first_number)
+    }
+
+    /// The queue manager has failed a request for a reason that is not the message's. The conversation ends.
+    pub(super) fn queue_manager_refused(
+        &mut self,
+        what: &'static str,
+        failure: Failure,
+        effects: &mut Effects,
+    ) {
+        let close = close_for(failure.reason, self.phase == Phase::Binding);
+        self.report(Event::refused(what, failure), effects);
+        if close.reason == CloseReason::SequenceError {
+            self.sequence_error(self.last_committed, self.received, close.text, effects);
+        } else {
+            self.close(close, effects);
+        }
+    }
+
+    pub(super) fn sequence_error(
+        &mut self,
+        here: u64,
+        there: u64,
+        text: String,
+        effects: &mut Effects,
+    ) {
+        let mut close = Close::new(CloseReason::SequenceError, text.clone());
+        close.last_committed = Some(here);
+        self.report(Event::SequenceError { here, there, text }, effects);
+        self.close(close, effects);
     }
 
     /// The queue manager failed a request that commits nothing.
@@ -63,15 +83,8 @@ impl ReceiverMca {
         if close.reason != CloseReason::BatchRefused || self.in_fast() {
             return self.queue_manager_refused(what, failure, effects);
         }
-        let Failure { reason, object, .. } = failure;
-        self.report(
-            Event::QueueManagerRefused {
-                what,
-                reason,
-                object,
-            },
-            effects,
-        );
+        let reason = failure.reason;
+        self.report(Event::refused(what, failure), effects);
         let cause = match (reason, self.follows_others()) {
             (ReasonCode::SYNCPOINT_LIMIT_REACHED | ReasonCode::STORAGE_NOT_AVAILABLE, true) => {
                 RefusalCause::TooLarge
@@ -92,14 +105,13 @@ impl ReceiverMca {
     ) {
         let first = self.batches.front().map_or(0, |batch| batch.first_number);
         let number = self.current_number().unwrap_or(first);
-        self.refusing = Some(Refusing {
-            refusal: BatchRefusal {
-                cause,
-                number,
-                reason,
-            },
-            text: text.to_owned(),
+        let mut close = Close::new(CloseReason::BatchRefused, text);
+        close.refusal = Some(BatchRefusal {
+            cause,
+            number,
+            reason,
         });
+        self.refusing = Some(close);
         let committing = core::mem::take(&mut self.committing);
         self.back_out(effects);
         self.committing = committing;
@@ -111,11 +123,9 @@ impl ReceiverMca {
     /// Sends a waiting refusal once every earlier batch is confirmed.
     pub(super) fn send_refusal(&mut self, now: Timestamp, effects: &mut Effects) {
         if self.committing.is_empty()
-            && let Some(Refusing { refusal, text }) = self.refusing.take()
+            && let Some(close) = self.refusing.take()
         {
-            self.details.refusal = Some(refusal);
-            let close = Close::new(CloseReason::BatchRefused, text);
-            effects.push(ReceiverEffect::Send(ReceiverFrame::Close(close)));
+            send(ReceiverFrame::Close(close), effects);
             self.set_timer(ReceiverTimer::Drain, now.saturating_add(DRAIN_MAX), effects);
         }
     }

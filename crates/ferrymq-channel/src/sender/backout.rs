@@ -2,13 +2,13 @@
 //!
 //! It ends as a quiesced one does: earlier batches are confirmed and fast messages arrive. Refused batches are released.
 
-use ferrymq_engine::request;
+use ferrymq_engine::Failure;
 use ferrymq_types::Timestamp;
 
 use super::{Effects, Purpose, SenderMca, SenderTimer};
 use crate::frame::BATCH_TOO_LARGE;
-use crate::undelivered::SenderPlace;
-use crate::{BatchRefusal, Close, RefusalCause};
+
+use crate::{Close, CloseReason, Event, RefusalCause};
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Backout {
@@ -45,25 +45,18 @@ impl SenderMca {
 
     /// The receiver ended the conversation because of a batch.
     pub(super) fn batch_refused(&mut self, now: Timestamp, close: &Close, effects: &mut Effects) {
-        let refusal = self.details.refusal.zip(self.window.oldest());
+        let refusal = close.refusal.zip(self.window.oldest());
         let refusal = refusal.filter(|(refusal, (_, first, last))| {
             (*first..=*last).contains(&refusal.number) && self.refused.is_none()
         });
-        let Some((
-            BatchRefusal {
-                cause,
-                number,
-                reason,
-            },
-            (_, first, _),
-        )) = refusal
-        else {
+        let Some((refusal, (_, first, _))) = refusal else {
             // The receiver may have committed some batches, so they stay in doubt until the next bind.
             let is_smaller = close.text == BATCH_TOO_LARGE
                 && self.batch_limit.lower(self.window.largest_batch() / 2);
             self.begin_backout(None, is_smaller, effects);
             return self.fail(now, None, effects);
         };
+        let (cause, number, reason) = (refusal.cause, refusal.number, refusal.reason);
         if let Some(fault) = &mut self.fault {
             fault.reason = Some(reason);
         }
@@ -73,14 +66,7 @@ impl SenderMca {
         if cause == RefusalCause::Undeliverable
             && let Some(message) = self.window.message(number).cloned()
         {
-            self.dispose(
-                now,
-                SenderPlace::Refused,
-                message,
-                Some(number),
-                reason,
-                effects,
-            );
+            self.dispose(now, message, Some(number), reason, effects);
         } else {
             self.proceed(now, effects);
         }
@@ -88,31 +74,28 @@ impl SenderMca {
 
     /// Before the transmission queue is closed: frees the refused batches, unless an earlier one is still in doubt.
     pub(super) fn release_refused(&mut self, effects: &mut Effects) {
-        let (Some(number), Some(record), Some(agreed)) =
-            (self.refused_number(), &self.record, &self.agreed)
-        else {
-            return;
-        };
-        if !self.window.drop_refused(number) {
-            return;
+        if let (Some(number), Some(record)) = (self.refused_number(), &self.record)
+            && self.window.drop_refused(number)
+        {
+            let confirmed = (record.row.last_batch, record.row.last_confirmed);
+            let last = self.window.newest().unwrap_or(confirmed);
+            self.settle(Purpose::Unwaited("release a refused batch"), last, effects);
         }
-        let row = &record.row;
-        let (last_batch, last_committed) = self
-            .window
-            .newest()
-            .unwrap_or((row.last_batch, row.last_confirmed));
-        let request = request::SettleSender {
-            channel: self.config.channel.base.name.clone(),
-            generation: row.generation,
-            last_committed,
-            last_batch,
-            partner: (agreed.partner.clone(), agreed.partner_id),
-            release: true,
-        };
-        self.ask(
-            Purpose::Unwaited("release a refused batch"),
-            request,
-            effects,
-        );
     }
+
+    /// The queue manager cannot go on with the batch. That says nothing about its messages, which stay on the transmission queue.
+    pub(super) fn back_out(
+        &mut self,
+        now: Timestamp,
+        what: &'static str,
+        failure: Failure,
+        effects: &mut Effects,
+    ) {
+        self.report(Event::refused(what, failure), effects);
+        self.fail(now, Some(backing_out()), effects);
+    }
+}
+
+pub(super) fn backing_out() -> Close {
+    Close::new(CloseReason::BatchRefused, "the sender backs the batch out")
 }

@@ -3,20 +3,19 @@
 use core::time::Duration;
 
 use ferrymq_engine::{Reply, Request, Transmission, request};
+use ferrymq_objects::status::microseconds;
 use ferrymq_types::{
     InternalProperty, Message, MessageDescriptor, MessageType, Persistence, ReasonCode, Timestamp,
     TransmissionHeader, UnitOfWorkId,
 };
 
+use super::bind::numbers_differ;
 use super::conversion::converted;
 use super::window::Batch;
 use super::{Effects, EndStep, FastProof, Phase, Purpose, SenderEffect, SenderMca, SenderTimer};
 use crate::mca::ACTIVITY_GAP_MAX;
-use crate::status::microseconds;
-use crate::undelivered::SenderPlace;
 use crate::{
-    Answer, BatchConfirmed, BatchMessage, Close, CloseReason, DeadLetterLocation, Event,
-    FastMessage, SenderFrame,
+    Answer, BatchConfirmed, BatchMessage, Close, CloseReason, Event, RoutedMessage, SenderFrame,
 };
 
 /// Bytes that one get asks for at most: what it brings is in memory at once.
@@ -33,20 +32,15 @@ const GET_BATCHES_MAX: u64 = 5;
 /// How long a batch stays open because there were more messages on the transmission queue: somebody else may have got them.
 const MORE_MAX: Duration = Duration::from_secs(1);
 
-/// A message without its transmission header, and where it goes.
-#[derive(Debug, Clone)]
-pub(super) struct Outgoing {
-    pub(super) remote_queue: String,
-    pub(super) remote_queue_manager: String,
-    pub(super) message: Message,
-}
-
 /// Takes the transmission header off, for one more channel. Persistence and expiry are those of the message on the transmission queue: they are what
 /// the queue manager went by.
 ///
 /// # Errors
 /// 271 if there is no valid header.
-pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgoing, ReasonCode> {
+pub(super) fn take_header_off(
+    message: &Message,
+    now: Timestamp,
+) -> Result<RoutedMessage, ReasonCode> {
     let bad = ReasonCode::FEEDBACK_XMIT_Q_MSG_ERROR;
     if message.descriptor.format != MessageDescriptor::FORMAT_TRANSMISSION_HEADER {
         return Err(bad);
@@ -87,7 +81,7 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
     } else {
         (rest, message.body.clone())
     };
-    Ok(Outgoing {
+    Ok(RoutedMessage {
         remote_queue: descriptor.properties.take_destination(header.remote_queue),
         remote_queue_manager: header.remote_queue_manager,
         message: Message {
@@ -114,7 +108,7 @@ fn prepares(effects: &[SenderEffect]) -> bool {
 impl SenderMca {
     /// Goes on with the main line as far as it can without an answer.
     pub(super) fn proceed(&mut self, now: Timestamp, effects: &mut Effects) {
-        if !matches!(self.phase, Phase::Running | Phase::Ending { .. }) {
+        if !matches!(self.phase, Phase::Running | Phase::Ending(_)) {
             return;
         }
         while self.unsendable.is_none()
@@ -125,19 +119,10 @@ impl SenderMca {
         if self.unsendable.is_some() {
             return;
         }
-        match self.phase {
-            Phase::Running => self.next_step(now, effects),
-            Phase::Ending {
-                step: EndStep::Closed,
-            } if !self.awaits_messages() => self.end_now(now, effects),
-            Phase::Ending {
-                step: EndStep::Closing | EndStep::Closed | EndStep::Told,
-            }
-            | Phase::Resting
-            | Phase::Opening
-            | Phase::Connecting(_)
-            | Phase::Binding(_)
-            | Phase::Settling => {}
+        if self.phase == Phase::Running {
+            self.next_step(now, effects);
+        } else if self.phase == Phase::Ending(EndStep::Closed) && !self.awaits_messages() {
+            self.end_now(now, effects);
         }
     }
 
@@ -257,7 +242,7 @@ impl SenderMca {
             return;
         }
         let request = request::SenderGet {
-            channel: self.config.channel.base.name.clone(),
+            channel: self.name(),
             messages_max: u32::try_from(room).unwrap_or(u32::MAX),
             bytes_max: bytes,
             fast: agreed.fast,
@@ -271,14 +256,14 @@ impl SenderMca {
             Ok(Reply::Transmissions(messages, more)) => {
                 self.drained = !more;
                 // While it ends, what was locked is released again by the close; fast ones are gone from the queue already.
-                let ends = self.is_stopping() || matches!(self.phase, Phase::Ending { .. });
+                let ends = self.is_stopping() || matches!(self.phase, Phase::Ending(_));
                 for message in messages.into_iter().filter(|m| m.fast || !ends) {
                     self.ahead.push(message);
                 }
                 self.proceed(now, effects);
             }
             Ok(_) => self.unexpected_answer(now, "get messages", effects),
-            Err(_) if matches!(self.phase, Phase::Ending { .. }) => self.proceed(now, effects),
+            Err(_) if matches!(self.phase, Phase::Ending(_)) => self.proceed(now, effects),
             Err(failure) if failure.reason == ReasonCode::NO_MSG_AVAILABLE => {
                 self.nothing_came(now, effects);
             }
@@ -286,7 +271,7 @@ impl SenderMca {
                 if failure.reason == ReasonCode::GET_INHIBITED {
                     self.report(Event::TransmissionQueueInhibited, effects);
                 } else {
-                    self.queue_manager_refused("get messages", failure, effects);
+                    self.report(Event::refused("get messages", failure), effects);
                 }
                 let close = Close::new(
                     CloseReason::Normal,
@@ -304,7 +289,7 @@ impl SenderMca {
             self.report(Event::DisconnectIntervalExpired, effects);
             // The next message starts it, not the queue manager.
             let request = request::SetChannelStarted {
-                channel: self.config.channel.base.name.clone(),
+                channel: self.name(),
                 started: false,
             };
             let purpose = Purpose::Unwaited("record that the channel ended");
@@ -315,20 +300,12 @@ impl SenderMca {
         self.proceed(now, effects);
     }
 
-    fn send_message(&mut self, now: Timestamp, transmission: Transmission, effects: &mut Effects) {
-        let length_max = self.agreed.as_ref().map_or(0, |a| a.message_length_max);
-        let mut outgoing = take_header_off(&transmission.message, now);
-        if self.config.channel.converts() && !is_moving(&transmission.message) {
-            outgoing = outgoing.and_then(converted);
+    /// The message as it leaves, or why it cannot be sent.
+    fn outgoing(&self, queued: &Message, now: Timestamp) -> Result<RoutedMessage, ReasonCode> {
+        let mut outgoing = take_header_off(queued, now)?;
+        if self.config.channel.converts() && !is_moving(queued) {
+            outgoing = converted(outgoing)?;
         }
-        let mut outgoing = match outgoing {
-            Ok(outgoing) => outgoing,
-            Err(reason) => {
-                let place = SenderPlace::BeforeSending;
-                self.dispose(now, place, transmission, None, reason, effects);
-                return;
-            }
-        };
         let descriptor = &mut outgoing.message.descriptor;
         if !self.config.channel.base.is_automatic()
             && descriptor.message_type != MessageType::REPORT
@@ -340,13 +317,19 @@ impl SenderMca {
                 properties.take_internal(InternalProperty::Putter);
             }
         }
-        let length = u64::try_from(outgoing.message.data_length()).unwrap_or(u64::MAX);
-        if length > u64::from(length_max) {
-            let reason = ReasonCode::MSG_TOO_BIG_FOR_CHANNEL;
-            let place = SenderPlace::BeforeSending;
-            self.dispose(now, place, transmission, None, reason, effects);
-            return;
+        let length_max = self.agreed.as_ref().map_or(0, |a| a.message_length_max);
+        if outgoing.message.data_length() > length_max as usize {
+            return Err(ReasonCode::MSG_TOO_BIG_FOR_CHANNEL);
         }
+        Ok(outgoing)
+    }
+
+    fn send_message(&mut self, now: Timestamp, transmission: Transmission, effects: &mut Effects) {
+        let mut routed = match self.outgoing(&transmission.message, now) {
+            Ok(routed) => routed,
+            Err(reason) => return self.dispose(now, transmission, None, reason, effects),
+        };
+        let length = u64::try_from(routed.message.data_length()).unwrap_or(u64::MAX);
         self.counters.bytes_sent = self.counters.bytes_sent.saturating_add(length);
         self.last_message = Some(now);
         let from = &transmission.message.descriptor;
@@ -356,33 +339,21 @@ impl SenderMca {
         }
         if transmission.fast {
             self.count_fast(now);
-            let frame = SenderFrame::Fast(Box::new(FastMessage {
-                remote_queue: outgoing.remote_queue,
-                remote_queue_manager: outgoing.remote_queue_manager,
-                message: Message {
-                    descriptor: MessageDescriptor {
-                        persistence: Persistence::NonPersistent,
-                        ..outgoing.message.descriptor
-                    },
-                    ..outgoing.message
-                },
-            }));
-            self.send(now, frame, effects);
-            return;
+            routed.message.descriptor.persistence = Persistence::NonPersistent;
+            return self.send(now, SenderFrame::Fast(Box::new(routed)), effects);
         }
         let (window, generator) = (&mut self.window, &mut self.generator);
         let (batch, number) = window.join(now, || generator.next_id(), length, transmission);
         window.push(SenderFrame::Message(Box::new(BatchMessage {
             batch,
             number,
-            remote_queue: outgoing.remote_queue,
-            remote_queue_manager: outgoing.remote_queue_manager,
-            message: outgoing.message,
+            routed,
         })));
         self.send_held(now, effects);
-        let size = self.batch_size();
-        let bytes = self.batch_bytes_max();
-        if self.window.is_full(size, bytes) {
+        if self
+            .window
+            .is_full(self.batch_size(), self.batch_bytes_max())
+        {
             self.complete(now, effects);
         }
     }
@@ -453,7 +424,7 @@ impl SenderMca {
         };
         self.cancel_timer(SenderTimer::Batch, effects);
         let request = request::PrepareBatch {
-            channel: self.config.channel.base.name.clone(),
+            channel: self.name(),
             batch: batch.id,
             messages: batch.messages,
             first_number: batch.first_number,
@@ -474,11 +445,7 @@ impl SenderMca {
                 self.window.is_durable(batch);
                 self.send_held(now, effects);
             }
-            Err(failure) => {
-                self.queue_manager_refused("make the batch durable", failure, effects);
-                let close = Close::new(CloseReason::BatchRefused, "the sender backs the batch out");
-                self.fail(now, Some(close), effects);
-            }
+            Err(failure) => self.back_out(now, "make the batch durable", failure, effects),
             Ok(_) => self.unexpected_answer(now, "make the batch durable", effects),
         }
     }
@@ -489,27 +456,42 @@ impl SenderMca {
         confirmed: BatchConfirmed,
         effects: &mut Effects,
     ) {
-        let refused = self.refused.as_ref().and_then(|d| d.number());
-        let refused = refused.or(self.refused_number());
-        let (Some(record), Some(agreed), true) = (
-            &self.record,
-            &self.agreed,
-            self.window.confirm(&confirmed, refused),
-        ) else {
-            self.protocol_error(now, "a batch was confirmed that was not sent", effects);
+        let refused = self.refused.as_ref().and_then(|it| it.number);
+        if !self
+            .window
+            .confirm(&confirmed, refused.or(self.refused_number()))
+        {
+            return self.protocol_error(now, "a batch was confirmed that was not sent", effects);
+        }
+        self.settle(
+            Purpose::SettleBatch,
+            (confirmed.batch, confirmed.last_number),
+            effects,
+        );
+        // The next batch need not wait: its record comes behind the settlement in the journal.
+        self.proceed(now, effects);
+    }
+
+    /// Deletes the messages up to the last one that the partner has committed. Unless that is the confirmation of one batch, it
+    /// releases those behind it.
+    pub(super) fn settle(
+        &mut self,
+        purpose: Purpose,
+        (last_batch, last_committed): (UnitOfWorkId, u64),
+        effects: &mut Effects,
+    ) {
+        let (Some(record), Some(agreed)) = (&self.record, &self.agreed) else {
             return;
         };
         let request = request::SettleSender {
-            channel: self.config.channel.base.name.clone(),
+            channel: self.name(),
             generation: record.row.generation,
-            last_committed: confirmed.last_number,
-            last_batch: confirmed.batch,
-            partner: (agreed.partner.clone(), agreed.partner_id),
-            release: false,
+            last_committed,
+            last_batch,
+            partner: (agreed.queue_manager.clone(), agreed.queue_manager_id),
+            release: purpose != Purpose::SettleBatch,
         };
-        self.ask(Purpose::SettleBatch, request, effects);
-        // The next batch need not wait: its record comes behind the settlement in the journal.
-        self.proceed(now, effects);
+        self.ask(purpose, request, effects);
     }
 
     pub(super) fn batch_settled(&mut self, now: Timestamp, result: Answer, effects: &mut Effects) {
@@ -531,16 +513,11 @@ impl SenderMca {
             Ok(_) => self.unexpected_answer(now, "settle a batch", effects),
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-                    self.sequence_error(
-                        None,
-                        "the confirmed sequence number matches no batch in doubt",
-                        effects,
-                    );
+                    let text = "the confirmed sequence number matches no batch in doubt";
+                    self.sequence_error(None, text, effects);
                 }
-                self.queue_manager_refused("settle a batch", failure, effects);
-                let text = "the sequence numbers do not match";
-                let close = Close::new(CloseReason::SequenceError, text);
-                self.fail(now, Some(close), effects);
+                self.report(Event::refused("settle a batch", failure), effects);
+                self.fail(now, Some(numbers_differ()), effects);
             }
         }
     }
@@ -553,14 +530,8 @@ impl SenderMca {
             self.batch_limit.batch_confirmed();
             self.is_probing = false;
         }
-        if batch.dead_lettered > 0 {
-            let event = Event::DeadLettered {
-                location: DeadLetterLocation::Remote,
-                message_id: None,
-                reason: None,
-                count: batch.dead_lettered,
-            };
-            self.report(event, effects);
+        if let count @ 1.. = batch.dead_lettered {
+            self.report(Event::DeadLetteredByPartner { count }, effects);
         }
     }
 }

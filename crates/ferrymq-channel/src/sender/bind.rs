@@ -5,8 +5,8 @@ use ferrymq_objects::{MessageCompression, MessageSpeed};
 use ferrymq_types::{QueueManagerName, ReasonCode, Timestamp};
 
 use super::{
-    Agreed, BatchLimit, ESTABLISH_MAX, Effects, FastProof, Phase, Purpose, Route, SenderEffect,
-    SenderMca, SenderTimer,
+    BatchLimit, ESTABLISH_MAX, Effects, FastProof, Phase, Purpose, Route, SenderEffect, SenderMca,
+    SenderTimer,
 };
 use crate::mca::offered;
 use crate::sequence::OTHER_BATCH;
@@ -14,6 +14,13 @@ use crate::{
     Answer, Bind, BindAccepted, ChannelState, Close, CloseReason, Event, PRODUCT_VERSION,
     PROTOCOL_VERSION, SenderFrame, StopStatus, silence_limit,
 };
+
+pub(super) fn numbers_differ() -> Close {
+    Close::new(
+        CloseReason::SequenceError,
+        "the sequence numbers do not match",
+    )
+}
 
 impl SenderMca {
     pub(super) fn start_requested(&mut self, effects: &mut Effects) {
@@ -74,7 +81,7 @@ impl SenderMca {
         self.report(Event::Starting, effects);
         self.set_state(ChannelState::Starting, effects);
         let request = request::OpenSender {
-            channel: self.config.channel.base.name.clone(),
+            channel: self.name(),
             transmission_queue: self.config.channel.transmission_queue.clone(),
         };
         self.ask(Purpose::Open, request, effects);
@@ -89,7 +96,10 @@ impl SenderMca {
             }
             Ok(_) => self.unexpected_answer(now, "open the transmission queue", effects),
             Err(failure) => {
-                self.queue_manager_refused("open the transmission queue", failure, effects);
+                self.report(
+                    Event::refused("open the transmission queue", failure),
+                    effects,
+                );
                 self.phase = Phase::Resting; // There is nothing to close.
                 self.fail(now, None, effects);
             }
@@ -111,7 +121,7 @@ impl SenderMca {
             }
             None => {
                 let text = self.address_errors.join("; ");
-                self.report(Event::HostNotAvailable { text }, effects);
+                self.report(Event::HostNotAvailable(text), effects);
                 self.fail(now, None, effects);
             }
         }
@@ -166,6 +176,7 @@ impl SenderMca {
             fast: channel.non_persistent_message_speed == MessageSpeed::Fast,
             message_compression: offered(&channel.message_compression),
             product_version: PRODUCT_VERSION,
+            fast_count: Some(self.fast_count()),
         };
         self.peer = peer;
         self.phase = Phase::Binding(index);
@@ -187,32 +198,21 @@ impl SenderMca {
             && *wanted != accepted.queue_manager
         {
             let text = format!("connected to {}, expected {wanted}", accepted.queue_manager);
-            self.wrong_queue_manager(now, index, text, effects);
-            return;
+            return self.wrong_queue_manager(now, index, text, effects);
         }
         if let Err(text) = self.check_agreed(&accepted) {
-            self.protocol_error(now, text, effects);
-            return;
+            return self.protocol_error(now, text, effects);
         }
         let (confirmed, sent) = (record.row.last_confirmed, record.last_sent);
         if !(confirmed..=sent).contains(&accepted.last_committed) {
             // Rule U6, invariant H4: one end has lost data. Nothing is settled and nothing sent until somebody has looked.
-            let event = Event::SequenceError {
-                here: confirmed,
-                there: accepted.last_committed,
-                text: if accepted.last_committed < confirmed {
-                    "the receiver has lost messages that it had confirmed".into()
-                } else {
-                    "the sender has lost its record of messages that were confirmed".into()
-                },
+            let text = if accepted.last_committed < confirmed {
+                "the receiver has lost messages that it had confirmed"
+            } else {
+                "the sender has lost its record of messages that were confirmed"
             };
-            self.report(event, effects);
-            let close = Close::new(
-                CloseReason::SequenceError,
-                "the sequence numbers do not match",
-            );
-            self.stop_for_good(now, Some(close), effects);
-            return;
+            self.sequence_error(Some(accepted.last_committed), text, effects);
+            return self.stop_for_good(now, Some(numbers_differ()), effects);
         }
         if let Some((name, id)) = record.row.only_partner()
             && *id != accepted.queue_manager_id
@@ -220,35 +220,14 @@ impl SenderMca {
             let text = format!(
                 "{name} has a different identity from the queue manager that received earlier messages"
             );
-            self.wrong_queue_manager(now, index, text, effects);
-            return;
+            return self.wrong_queue_manager(now, index, text, effects);
         }
         self.cancel_timer(SenderTimer::Establish, effects);
-        let partner = (accepted.queue_manager.clone(), accepted.queue_manager_id);
-        self.agreed = Some(Agreed {
-            partner: accepted.queue_manager,
-            partner_id: accepted.queue_manager_id,
-            batch_size: accepted.batch_size,
-            batch_window: accepted.batch_window,
-            message_length_max: accepted.message_length_max,
-            heartbeat_interval: accepted.heartbeat_interval,
-            fast: accepted.fast,
-            message_compression: accepted.message_compression,
-            partner_version: accepted.product_version,
-            partner_committed: accepted.last_committed,
-        });
-        self.phase = Phase::Settling;
-        let lost = self.fast.reconcile(self.details);
+        let lost = self.fast.reconcile(&accepted);
         self.count_lost(lost, effects);
-        let request = request::SettleSender {
-            channel: self.config.channel.base.name.clone(),
-            generation: record.row.generation,
-            last_committed: accepted.last_committed,
-            last_batch: accepted.last_batch,
-            partner,
-            release: true,
-        };
-        self.ask(Purpose::SettleBind, request, effects);
+        let last = (accepted.last_batch, accepted.last_committed);
+        (self.phase, self.agreed) = (Phase::Settling, Some(accepted));
+        self.settle(Purpose::SettleBind, last, effects);
     }
 
     /// Somebody else has the partner's address: the next one.
@@ -259,7 +238,7 @@ impl SenderMca {
         text: String,
         effects: &mut Effects,
     ) {
-        self.report(Event::WrongQueueManager { text: text.clone() }, effects);
+        self.report(Event::WrongQueueManager(text.clone()), effects);
         let close = Close::new(
             CloseReason::WrongQueueManager,
             "a different queue manager was expected",
@@ -288,23 +267,18 @@ impl SenderMca {
     }
 
     pub(super) fn bind_settled(&mut self, now: Timestamp, result: Answer, effects: &mut Effects) {
+        let what = "resolve the in-doubt batches";
         let state = match result {
             Ok(Reply::Sender(state)) => state,
-            Ok(_) => {
-                self.unexpected_answer(now, "resolve the in-doubt batches", effects);
-                return;
-            }
+            Ok(_) => return self.unexpected_answer(now, what, effects),
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-                    let there = self.agreed.as_ref().map(|a| a.partner_committed);
+                    let there = self.agreed.as_ref().map(|a| a.last_committed);
                     self.sequence_error(there, OTHER_BATCH, effects);
                 } else {
-                    self.queue_manager_refused("resolve the in-doubt batches", failure, effects);
+                    self.report(Event::refused(what, failure), effects);
                 }
-                let text = "the sequence numbers do not match";
-                let close = Close::new(CloseReason::SequenceError, text);
-                self.fail(now, Some(close), effects);
-                return;
+                return self.fail(now, Some(numbers_differ()), effects);
             }
         };
         self.window.begin(state.row.last_confirmed);
@@ -315,14 +289,10 @@ impl SenderMca {
         self.idle_since = now;
         self.fast_proof = FastProof::Nothing;
         self.set_state(ChannelState::Running, effects);
-        let seconds = self.agreed.as_ref().map_or(0, |a| a.heartbeat_interval);
+        let seconds = self.heartbeat_interval();
         if let Some(limit) = silence_limit(seconds) {
-            let interval = core::time::Duration::from_secs(seconds.into());
-            self.set_timer(
-                SenderTimer::Heartbeat,
-                now.saturating_add(interval),
-                effects,
-            );
+            let at = now.saturating_add(core::time::Duration::from_secs(seconds.into()));
+            self.set_timer(SenderTimer::Heartbeat, at, effects);
             self.set_timer(SenderTimer::Silence, now.saturating_add(limit), effects);
         }
         self.proceed(now, effects);
@@ -341,13 +311,12 @@ impl SenderMca {
 
     /// The partner ended the conversation.
     pub(super) fn partner_closed(&mut self, now: Timestamp, close: &Close, effects: &mut Effects) {
-        if matches!(self.phase, Phase::Ending { .. }) {
-            self.ended(now, effects);
-            return;
+        if matches!(self.phase, Phase::Ending(_)) {
+            return self.ended(now, effects);
         }
         let text = close.explained();
         if close.reason == CloseReason::SequenceError {
-            self.sequence_error(self.details.last_committed, &text, effects);
+            self.sequence_error(close.last_committed, &text, effects);
         } else {
             self.report(Event::closed(close), effects);
         }
@@ -368,15 +337,7 @@ impl SenderMca {
                     self.last_error = refusal;
                 }
             }
-            (
-                Phase::Resting
-                | Phase::Opening
-                | Phase::Connecting(_)
-                | Phase::Settling
-                | Phase::Running
-                | Phase::Ending { .. },
-                _,
-            ) => self.fail(now, None, effects),
+            _ => self.fail(now, None, effects),
         }
     }
 
@@ -387,10 +348,10 @@ impl SenderMca {
                 self.address_failed(now, index, &text, effects);
             }
             Phase::Settling | Phase::Running => {
-                self.report(Event::ConnectionClosed { text }, effects);
+                self.report(Event::ConnectionClosed(text), effects);
                 self.fail(now, None, effects);
             }
-            Phase::Ending { .. } => self.ended(now, effects),
+            Phase::Ending(_) => self.ended(now, effects),
         }
     }
 
@@ -400,8 +361,8 @@ impl SenderMca {
         what: &'static str,
         effects: &mut Effects,
     ) {
-        let failure = ferrymq_engine::Failure::from(ReasonCode::UNEXPECTED_ERROR);
-        self.queue_manager_refused(what, failure, effects);
+        let failure = ReasonCode::UNEXPECTED_ERROR.into();
+        self.report(Event::refused(what, failure), effects);
         self.fail(now, None, effects);
     }
 

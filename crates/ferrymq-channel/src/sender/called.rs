@@ -70,7 +70,7 @@ impl SenderMca {
                 self.cancel_timer(SenderTimer::Retry, effects);
                 self.begin(effects);
             }
-            Phase::Ending { step } => {
+            Phase::Ending(step) => {
                 self.triggered_while_ending = true;
                 if let Some(backout) = &mut self.backout {
                     backout.restarts_at_once = true;
@@ -85,19 +85,16 @@ impl SenderMca {
             Phase::Connecting(_) | Phase::Binding(_) | Phase::Settling | Phase::Running => {
                 // The partner would not call if it knew of a conversation: what is here is the dead half of one.
                 let text = "the partner lost the connection and is reconnecting";
-                self.report(Event::ConnectionClosed { text: text.into() }, effects);
-                self.break_off(
-                    now,
-                    Some(Close::new(CloseReason::Superseded, text)),
-                    effects,
-                );
+                self.report(Event::ConnectionClosed(text.into()), effects);
+                let close = Close::new(CloseReason::Superseded, text);
+                self.break_off(now, Some(close), effects);
                 self.begin(effects);
             }
         }
     }
 
     fn refusal(&self, caller: &Caller) -> Option<Close> {
-        let partner = self.agreed.as_ref().map(|a| &a.partner);
+        let partner = self.agreed.as_ref().map(|a| &a.queue_manager);
         if self.state == ChannelState::Stopped || self.stop.is_some() {
             let text = "the channel is stopped at this end";
             Some(Close::new(CloseReason::ChannelStopped, text))

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use ferrymq_conversion::{Representation, convert};
 use ferrymq_types::{MessageDescriptor, ReasonCode};
 
-use super::batch::Outgoing;
+use crate::RoutedMessage;
 
 /// The message with its data converted. Data of no format goes as it is: it may be no text at all, and a channel would take none of it.
 ///
 /// # Errors
 /// As of [`convert`]: it can be converted for nobody, and goes the way of all that cannot be sent.
-pub(super) fn converted(mut outgoing: Outgoing) -> Result<Outgoing, ReasonCode> {
+pub(super) fn converted(mut outgoing: RoutedMessage) -> Result<RoutedMessage, ReasonCode> {
     let message = &mut outgoing.message;
     let source = Representation::of(&message.descriptor);
     let target = Representation::of(&MessageDescriptor::default());

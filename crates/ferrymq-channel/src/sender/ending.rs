@@ -3,6 +3,7 @@
 use ferrymq_engine::request;
 use ferrymq_types::Timestamp;
 
+use super::backout::backing_out;
 use super::{
     Effects, EndStep, FastProof, Phase, Purpose, SenderEffect, SenderMca, SenderTimer, Slot, Window,
 };
@@ -34,21 +35,17 @@ impl SenderMca {
                 self.cancel_timer(SenderTimer::Retry, effects);
                 self.rest(effects);
             }
-            (
-                Phase::Opening | Phase::Connecting(_) | Phase::Binding(_) | Phase::Settling,
-                StopMode::Quiesce | StopMode::Force | StopMode::Terminate,
-            )
-            | (Phase::Running | Phase::Ending { .. }, StopMode::Force | StopMode::Terminate) => {
-                let close = Close::new(CloseReason::Normal, "the channel is stopped");
-                self.fail(now, Some(close), effects);
-            }
             (Phase::Running, StopMode::Quiesce) => {
                 self.set_state(ChannelState::Stopping, effects);
                 // The close releases what is locked and in no batch.
                 self.ahead.keep_fast();
                 self.proceed(now, effects);
             }
-            (Phase::Ending { .. }, StopMode::Quiesce) => {}
+            (Phase::Ending(_), StopMode::Quiesce) => {}
+            _ => {
+                let close = Close::new(CloseReason::Normal, "the channel is stopped");
+                self.fail(now, Some(close), effects);
+            }
         }
     }
 
@@ -60,22 +57,20 @@ impl SenderMca {
             effects.push(SenderEffect::Cancel { ask });
         }
         self.release_refused(effects);
-        self.phase = Phase::Ending {
-            step: EndStep::Closing,
-        };
-        let request = request::CloseSender {
-            channel: self.config.channel.base.name.clone(),
-        };
-        self.ask(Purpose::CloseInOrder, request, effects);
+        self.phase = Phase::Ending(EndStep::Closing);
+        let channel = self.name();
+        self.ask(
+            Purpose::CloseInOrder,
+            request::CloseSender { channel },
+            effects,
+        );
     }
 
     /// The transmission queue is closed, and all that was taken from it is here and sent.
     pub(super) fn end_now(&mut self, now: Timestamp, effects: &mut Effects) {
-        self.phase = Phase::Ending {
-            step: EndStep::Told,
-        };
+        self.phase = Phase::Ending(EndStep::Told);
         let close = match self.backout {
-            Some(_) => Close::new(CloseReason::BatchRefused, "the sender backs the batch out"),
+            Some(_) => backing_out(),
             None => Close::new(CloseReason::Normal, ""),
         };
         self.send(now, SenderFrame::Close(close), effects);
@@ -119,28 +114,19 @@ impl SenderMca {
         close: Option<Close>,
         effects: &mut Effects,
     ) {
-        match (self.phase, close) {
-            (Phase::Resting | Phase::Opening, _) => {}
-            (Phase::Connecting(_), _) => effects.push(SenderEffect::Disconnect),
-            (
-                Phase::Binding(_) | Phase::Settling | Phase::Running | Phase::Ending { .. },
-                close,
-            ) => {
-                if let Some(close) = close {
-                    self.send(now, SenderFrame::Close(close), effects);
-                }
-                effects.push(SenderEffect::Disconnect);
+        if !matches!(self.phase, Phase::Resting | Phase::Opening) {
+            if let Some(close) = close.filter(|_| !matches!(self.phase, Phase::Connecting(_))) {
+                self.send(now, SenderFrame::Close(close), effects);
             }
+            effects.push(SenderEffect::Disconnect);
         }
         if let Some(ask) = self.getting.take() {
             effects.push(SenderEffect::Cancel { ask });
         }
-        if !matches!(self.phase, Phase::Resting | Phase::Ending { .. }) {
+        if !matches!(self.phase, Phase::Resting | Phase::Ending(_)) {
             self.release_refused(effects);
-            let request = request::CloseSender {
-                channel: self.config.channel.base.name.clone(),
-            };
-            self.ask(Purpose::Close, request, effects);
+            let channel = self.name();
+            self.ask(Purpose::Close, request::CloseSender { channel }, effects);
         }
         self.forget(effects);
         self.triggered_while_ending = false;
@@ -154,7 +140,11 @@ impl SenderMca {
             *conversation == self.conversation
                 && matches!(purpose, Purpose::Dispose(Slot::Unsendable, _))
         });
-        let unsendable = self.unsendable.as_ref().is_some_and(|d| d.is_fast()) && !is_waited_for;
+        let unsendable = self
+            .unsendable
+            .as_ref()
+            .is_some_and(|it| it.transmission.fast)
+            && !is_waited_for;
         let lost = core::mem::take(&mut self.ahead)
             .fast()
             .saturating_add(usize::from(unsendable));
@@ -225,10 +215,8 @@ impl SenderMca {
     }
 
     pub(super) fn mark_stopped(&mut self, stopped: bool, effects: &mut Effects) {
-        let request = request::SetChannelStopped {
-            channel: self.config.channel.base.name.clone(),
-            stopped,
-        };
+        let channel = self.name();
+        let request = request::SetChannelStopped { channel, stopped };
         let purpose = Purpose::Unwaited("record the channel's stopped state");
         self.ask(purpose, request, effects);
     }

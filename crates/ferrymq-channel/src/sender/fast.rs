@@ -1,7 +1,7 @@
 //! The sender's part in counting each lost fast message once (invariant N2): those that its partner never received.
 
 use super::SenderMca;
-use crate::{FastCount, ReceiverDetails};
+use crate::{BindAccepted, FastCount};
 
 #[derive(Debug)]
 pub(super) struct FastLedger {
@@ -28,14 +28,6 @@ impl FastLedger {
         }
     }
 
-    pub(super) const fn count(&self) -> FastCount {
-        self.count
-    }
-
-    pub(super) const fn unconfirmed(&self) -> u64 {
-        self.unconfirmed
-    }
-
     pub(super) fn sent(&mut self) {
         self.unconfirmed = self.unconfirmed.saturating_add(u64::from(self.is_shared));
     }
@@ -46,7 +38,7 @@ impl FastLedger {
     }
 
     /// Takes the partner's value of the count.
-    pub(super) fn confirm(&mut self, received: Option<u64>) {
+    fn confirm(&mut self, received: Option<u64>) {
         let received = received.unwrap_or(0).max(self.count.received);
         let more = received.saturating_sub(self.count.received);
         self.unconfirmed = self.unconfirmed.saturating_sub(more);
@@ -54,11 +46,11 @@ impl FastLedger {
     }
 
     /// Takes the partner's value at a new bind, and returns the number of messages that will never reach it.
-    pub(super) fn reconcile(&mut self, details: ReceiverDetails) -> usize {
-        self.confirm(details.fast_received);
-        self.is_shared = details.fast_received.is_some();
+    pub(super) fn reconcile(&mut self, accepted: &BindAccepted) -> usize {
+        self.confirm(accepted.fast_received);
+        self.is_shared = accepted.fast_received.is_some();
         self.count.binds = self.count.binds.saturating_add(1);
-        if !details.is_fast_count_complete {
+        if !accepted.is_fast_count_complete {
             let unknown = core::mem::take(&mut self.unconfirmed);
             self.perhaps_lost = self.perhaps_lost.saturating_add(unknown);
         }
@@ -67,6 +59,25 @@ impl FastLedger {
 }
 
 impl SenderMca {
+    /// The count that it sends with its bind.
+    #[must_use]
+    pub const fn fast_count(&self) -> FastCount {
+        self.fast.count
+    }
+
+    /// Fast messages that were sent, and are neither known to have arrived nor counted as lost. The next bind decides.
+    #[must_use]
+    pub const fn unconfirmed_fast(&self) -> u64 {
+        self.fast.unconfirmed
+    }
+
+    /// Takes the partner's value of the count, which travels with each of its frames. Call it before the frame is handed in.
+    pub fn confirm_fast(&mut self, received: Option<u64>) {
+        if self.agreed.is_some() {
+            self.fast.confirm(received);
+        }
+    }
+
     /// Before its first start: continues from the last [`SenderMca::fast_count`] and [`SenderMca::unconfirmed_fast`] of an earlier run.
     pub const fn continue_saved_count(&mut self, count: FastCount, unconfirmed: u64) {
         self.fast.count = count;

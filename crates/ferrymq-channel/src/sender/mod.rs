@@ -24,15 +24,13 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_engine::{Failure, Reply, Request, SenderState};
-use ferrymq_objects::MessageCompression;
-use ferrymq_types::{QueueManagerId, QueueManagerName, ReasonCode, Timestamp, UnitOfWorkId};
+use ferrymq_objects::status::microseconds;
+use ferrymq_types::{ChannelName, ReasonCode, Timestamp, UnitOfWorkId};
 
 use crate::generator::Generator;
-use crate::status::microseconds;
 use crate::{
-    Answer, AskId, ChannelFault, ChannelState, ChannelStatus, Close, Counters, Event, FastCount,
-    Measures, ReceiverDetails, ReceiverFrame, SenderConfig, SenderFrame, Severity, StopStatus,
-    silence_limit,
+    Answer, AskId, BindAccepted, ChannelFault, ChannelState, ChannelStatus, Close, Counters, Event,
+    Measures, ReceiverFrame, SenderConfig, SenderFrame, StopStatus, silence_limit, undelivered,
 };
 
 use ahead::Ahead;
@@ -41,7 +39,7 @@ use batch_limit::BatchLimit;
 use called::Route;
 use fast::FastLedger;
 pub use io::{Caller, SenderEffect, SenderInput, SenderTimer};
-use undeliverable::{Asked, Disposal, Slot};
+use undeliverable::{Late, Slot, Undeliverable};
 use window::Window;
 
 /// How long an address has to connect and accept.
@@ -63,10 +61,7 @@ enum Phase {
     /// Messages go.
     Running,
     /// In good order.
-    Ending {
-        /// How far.
-        step: EndStep,
-    },
+    Ending(EndStep),
 }
 
 /// How far a conversation is that ends in good order.
@@ -82,35 +77,19 @@ enum EndStep {
 }
 
 /// What a request to the queue manager is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Purpose {
     Open,
     SettleBind,
     Get,
     Prepare(UnitOfWorkId),
     SettleBatch,
-    Dispose(Slot, Asked),
+    Dispose(Slot, Box<Late>),
     CloseInOrder,
     /// After a conversation that failed; nothing waits for the answer.
     Close,
     /// Nothing waits for the answer; a failure is reported under this name.
     Unwaited(&'static str),
-}
-
-/// What both ends use.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Agreed {
-    partner: QueueManagerName,
-    partner_id: QueueManagerId,
-    batch_size: u32,
-    batch_window: u32,
-    message_length_max: u32,
-    heartbeat_interval: u32,
-    fast: bool,
-    message_compression: MessageCompression,
-    partner_version: u32,
-    /// The last number that the partner had committed at the bind.
-    partner_committed: u64,
 }
 
 /// Whether the partner is known to have read a fast message: then the way works, and retries count anew.
@@ -142,14 +121,14 @@ pub struct SenderMca {
     getting: Option<AskId>,
     /// What the queue manager remembers of the channel.
     record: Option<SenderState>,
-    agreed: Option<Agreed>,
+    /// The partner's answer to the bind.
+    agreed: Option<BindAccepted>,
     batch_limit: BatchLimit,
     backout: Option<Backout>,
     /// The next batch is likely to be refused again, so it travels alone.
     is_probing: bool,
     fast: FastLedger,
-    /// Of the frame that is being handled.
-    details: ReceiverDetails,
+
     fault: Option<ChannelFault>,
     peer: String,
     /// A requester whose connection waits to be taken.
@@ -161,8 +140,8 @@ pub struct SenderMca {
     ahead: Ahead,
     /// Whether the transmission queue was empty when messages were got last.
     drained: bool,
-    unsendable: Option<Disposal>,
-    refused: Option<Disposal>,
+    unsendable: Option<Undeliverable>,
+    refused: Option<Undeliverable>,
     idle_since: Timestamp,
     last_sent: Timestamp,
     last_received: Timestamp,
@@ -206,7 +185,7 @@ impl SenderMca {
             batch_limit: BatchLimit::NONE,
             backout: None,
             is_probing: false,
-            details: ReceiverDetails::default(),
+
             fault: None,
             peer: String::new(),
             caller: None,
@@ -262,21 +241,8 @@ impl SenderMca {
         self.fault.as_ref()
     }
 
-    /// The count to send with its bind.
-    #[must_use]
-    pub const fn fast_count(&self) -> FastCount {
-        self.fast.count()
-    }
-
-    /// Fast messages that were sent, and are neither known to have arrived nor counted as lost. The next bind decides.
-    #[must_use]
-    pub const fn unconfirmed_fast(&self) -> u64 {
-        self.fast.unconfirmed()
-    }
-
-    /// Takes the data that came with the frame which is handed in next.
-    pub const fn note_details(&mut self, details: ReceiverDetails) {
-        self.details = details;
+    fn name(&self) -> ChannelName {
+        self.config.channel.base.name.clone()
     }
 
     /// Bytes moved on the connection at this time, perhaps as part of a long message. Timeouts count from it.
@@ -295,7 +261,7 @@ impl SenderMca {
             SenderInput::Triggered => {
                 if self.state == ChannelState::Inactive && self.can_begin() {
                     self.begin(effects);
-                } else if matches!(self.phase, Phase::Ending { .. }) {
+                } else if matches!(self.phase, Phase::Ending(_)) {
                     self.triggered_while_ending = true;
                 }
             }
@@ -308,19 +274,16 @@ impl SenderMca {
             SenderInput::ConnectFailed { text, refused } => {
                 if let Phase::Connecting(index) = self.phase {
                     if refused {
-                        let event = Event::NegotiationFailed { text: text.clone() };
-                        self.report(event, effects);
+                        self.report(Event::NegotiationFailed(text.clone()), effects);
                     }
                     self.address_failed(now, index, &text, effects);
                 }
             }
             SenderInput::FrameReceived(frame) => {
                 self.last_received = now;
-                if self.agreed.is_some() {
-                    self.fast.confirm(self.details.fast_received);
-                }
+
                 self.frame_received(now, frame, effects);
-                self.details = ReceiverDetails::default();
+
                 self.partner_lives(now, effects);
             }
             SenderInput::Disconnected { text } => self.disconnected(now, text, effects),
@@ -365,11 +328,11 @@ impl SenderMca {
                 self.message_refused(now, refused, effects);
             }
             (
-                Phase::Binding(_) | Phase::Settling | Phase::Ending { .. },
+                Phase::Binding(_) | Phase::Settling | Phase::Ending(_),
                 ReceiverFrame::BatchConfirmed(_) | ReceiverFrame::MessageRefused(_),
             ) => self.protocol_error(now, "an unexpected response arrived", effects),
             (
-                Phase::Settling | Phase::Running | Phase::Ending { .. },
+                Phase::Settling | Phase::Running | Phase::Ending(_),
                 ReceiverFrame::BindAccepted(_),
             ) => self.protocol_error(now, "a second answer to the bind", effects),
         }
@@ -382,56 +345,35 @@ impl SenderMca {
         if self.getting == Some(ask) {
             self.getting = None;
         }
-        match (purpose, &result) {
+        let is_over = conversation != self.conversation || self.phase == Phase::Resting;
+        match (purpose, result) {
             (Purpose::Unwaited(what), Err(failure)) => {
-                self.queue_manager_refused(what, failure.clone(), effects);
-                return;
+                self.report(Event::refused(what, failure), effects)
             }
-            (Purpose::Close, Err(failure)) => {
-                self.close_refused(failure, effects);
-                return;
+            (Purpose::Close, Err(failure)) => self.close_refused(failure, effects),
+            (Purpose::Unwaited(_) | Purpose::Close, Ok(_)) => {}
+            (Purpose::Dispose(_, late), result) if is_over => {
+                self.disposal_answered_late(*late, &result, effects)
             }
-            (Purpose::Unwaited(_) | Purpose::Close, Ok(_)) => return,
-            (
-                Purpose::Open
-                | Purpose::SettleBind
-                | Purpose::Get
-                | Purpose::Prepare(_)
-                | Purpose::SettleBatch
-                | Purpose::Dispose(..)
-                | Purpose::CloseInOrder,
-                _,
-            ) => {}
-        }
-        if conversation != self.conversation || self.phase == Phase::Resting {
-            if let Purpose::Dispose(_, asked) = purpose {
-                self.disposal_answered_late(asked, &result, effects);
-            } else if let (Purpose::Get, Ok(Reply::Transmissions(messages, _))) = (purpose, result)
-            {
-                let lost = messages.iter().filter(|t| t.fast).count();
-                self.count_lost(lost, effects);
+            (Purpose::Get, Ok(Reply::Transmissions(messages, _))) if is_over => {
+                self.count_lost(messages.iter().filter(|t| t.fast).count(), effects);
             }
-            return;
-        }
-        match purpose {
-            Purpose::Open => self.opened(now, result, effects),
-            Purpose::SettleBind => self.bind_settled(now, result, effects),
-            Purpose::Get => self.got(now, result, effects),
-            Purpose::Prepare(batch) => self.prepared(now, batch, result, effects),
-            Purpose::SettleBatch => self.batch_settled(now, result, effects),
-            Purpose::Dispose(slot, asked) => {
-                self.disposal_answered(now, slot, asked, result, effects);
+            _ if is_over => {}
+            (Purpose::Open, result) => self.opened(now, result, effects),
+            (Purpose::SettleBind, result) => self.bind_settled(now, result, effects),
+            (Purpose::Get, result) => self.got(now, result, effects),
+            (Purpose::Prepare(batch), result) => self.prepared(now, batch, result, effects),
+            (Purpose::SettleBatch, result) => self.batch_settled(now, result, effects),
+            (Purpose::Dispose(slot, _), result) => {
+                self.disposal_answered(now, slot, result, effects)
             }
-            Purpose::CloseInOrder => {
+            (Purpose::CloseInOrder, result) => {
                 if let Err(failure) = result {
-                    self.close_refused(&failure, effects);
+                    self.close_refused(failure, effects);
                 }
-                self.phase = Phase::Ending {
-                    step: EndStep::Closed,
-                };
+                self.phase = Phase::Ending(EndStep::Closed);
                 self.proceed(now, effects);
             }
-            Purpose::Close | Purpose::Unwaited(_) => {}
         }
     }
 
@@ -458,8 +400,7 @@ impl SenderMca {
 
     /// Asks whether the partner is there when nothing went, or nothing came, for `HBINT`.
     fn heartbeat(&mut self, now: Timestamp, effects: &mut Effects) {
-        let Some(agreed) = &self.agreed else { return };
-        let interval = Duration::from_secs(agreed.heartbeat_interval.into());
+        let interval = Duration::from_secs(self.heartbeat_interval().into());
         let mut quiet_since = self.last_sent.min(self.last_received);
         if now.since(quiet_since) >= interval {
             self.ask_for_heartbeat(now, effects);
@@ -472,6 +413,11 @@ impl SenderMca {
         self.set_timer(SenderTimer::Heartbeat, at, effects);
     }
 
+    /// `HBINT` in use, seconds; 0 is none.
+    fn heartbeat_interval(&self) -> u32 {
+        self.agreed.as_ref().map_or(0, |a| a.heartbeat_interval)
+    }
+
     fn ask_for_heartbeat(&mut self, now: Timestamp, effects: &mut Effects) {
         self.heartbeat_sent = Some(now);
         self.send(now, SenderFrame::Heartbeat { answer: false }, effects);
@@ -482,26 +428,17 @@ impl SenderMca {
     }
 
     fn silence(&mut self, now: Timestamp, effects: &mut Effects) {
-        let limit = self
-            .agreed
-            .as_ref()
-            .and_then(|a| silence_limit(a.heartbeat_interval));
-        let Some(limit) = limit else { return };
+        let Some(limit) = silence_limit(self.heartbeat_interval()) else {
+            return;
+        };
         let silent = now.since(self.last_heard());
         if silent >= limit {
             let seconds = silent.as_secs();
             self.report(Event::PartnerSilent { seconds }, effects);
-            match self.phase {
-                Phase::Ending {
-                    step: EndStep::Told,
-                } => self.ended(now, effects),
-                Phase::Resting
-                | Phase::Opening
-                | Phase::Connecting(_)
-                | Phase::Binding(_)
-                | Phase::Settling
-                | Phase::Running
-                | Phase::Ending { .. } => self.fail(now, None, effects),
+            if self.phase == Phase::Ending(EndStep::Told) {
+                self.ended(now, effects);
+            } else {
+                self.fail(now, None, effects);
             }
         } else {
             let at = self.last_heard().saturating_add(limit);
@@ -535,36 +472,26 @@ impl SenderMca {
     }
 
     /// A channel that has nothing open, or whose hold went to a newer instance, has nothing to close.
-    fn close_refused(&mut self, failure: &Failure, effects: &mut Effects) {
+    fn close_refused(&mut self, failure: Failure, effects: &mut Effects) {
         let nothing_held = [ReasonCode::HOBJ_ERROR, ReasonCode::CHANNEL_SUPERSEDED];
         if !nothing_held.contains(&failure.reason) {
-            self.queue_manager_refused("close the transmission queue", failure.clone(), effects);
+            self.report(
+                Event::refused("close the transmission queue", failure),
+                effects,
+            );
         }
     }
 
-    fn queue_manager_refused(
-        &mut self,
-        what: &'static str,
-        failure: Failure,
-        effects: &mut Effects,
-    ) {
-        let event = Event::QueueManagerRefused {
-            what,
-            reason: failure.reason,
-            object: failure.object,
-        };
-        self.report(event, effects);
-    }
-
     fn protocol_error(&mut self, now: Timestamp, text: &str, effects: &mut Effects) {
-        self.report(Event::InvalidData { text: text.into() }, effects);
+        self.report(Event::InvalidData(text.into()), effects);
         let close = Close::new(crate::CloseReason::ProtocolError, text);
         self.fail(now, Some(close), effects);
     }
 
     fn report(&mut self, event: Event, effects: &mut Effects) {
-        if event.severity() != Severity::Information {
-            self.last_error = format!("{}: {event}", event.id());
+        undelivered::count(&event, &mut self.counters);
+        if let Some(text) = event.as_last_error() {
+            self.last_error = text;
         }
         // A connection that fails during a backout does not hide its cause.
         if let Some(fault) = ChannelFault::of(&event)
@@ -578,7 +505,7 @@ impl SenderMca {
     fn count_lost(&mut self, lost: usize, effects: &mut Effects) {
         if lost > 0 {
             let count = u64::try_from(lost).unwrap_or(u64::MAX);
-            self.counters.fast_lost = self.counters.fast_lost.saturating_add(count);
+
             self.report(Event::FastLost { count }, effects);
         }
     }
@@ -614,7 +541,7 @@ impl SenderMca {
         });
         let route = match self.phase {
             Phase::Connecting(index) | Phase::Binding(index) => self.routes.get(index),
-            Phase::Settling | Phase::Running | Phase::Ending { .. } => self.routes.first(),
+            Phase::Settling | Phase::Running | Phase::Ending(_) => self.routes.first(),
             Phase::Resting | Phase::Opening => None,
         };
         // Of several addresses the definition is shown once there is a conversation.
@@ -627,9 +554,9 @@ impl SenderMca {
             connection_name: route
                 .map_or_else(|| channel.connection_name.clone(), ToString::to_string),
             partner: agreed
-                .map(|a| a.partner.clone())
+                .map(|a| a.queue_manager.clone())
                 .or_else(|| record.and_then(|r| r.partner.as_ref().map(|(name, _)| name.clone()))),
-            partner_version: agreed.map_or(0, |a| a.partner_version),
+            partner_version: agreed.map_or(0, |a| a.product_version),
             transmission_queue: Some(channel.transmission_queue.clone()),
             peer: self.peer.clone(),
             in_doubt: self.window.in_doubt() > 0 || record.is_some_and(|r| !r.in_doubt.is_empty()),
@@ -667,7 +594,7 @@ impl SenderMca {
     fn substate(&self) -> &'static str {
         match self.phase {
             Phase::Resting => "",
-            Phase::Opening | Phase::Ending { .. } => "MQOPEN_CLOSE",
+            Phase::Opening | Phase::Ending(_) => "MQOPEN_CLOSE",
             Phase::Connecting(_) => "NETCONNECT",
             Phase::Binding(_) => "NEGOTIATING",
             Phase::Settling => "RESYNCING",

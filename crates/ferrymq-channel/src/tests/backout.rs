@@ -7,7 +7,7 @@ use ferrymq_types::{ReasonCode, Sequence};
 
 use super::pair::Pair;
 use super::{NON_PERSISTENT, PERSISTENT, message, queue, reason, receiver_config, sender_config};
-use crate::undelivered::ReasonClass;
+use crate::undelivered::OF_QUEUE_MANAGER;
 use crate::{ChannelState, DeadLetterSetting};
 
 /// Four batches of eight messages at once. No queue `BAD` exists.
@@ -79,8 +79,7 @@ fn l1_no_reason_code_holds_a_channel_once_the_queue_manager_has_recovered() {
             pair.from.put(body, to, PERSISTENT);
         }
         pair.pass(Duration::from_secs(10));
-        let waits =
-            ReasonClass::of(reason(number)) == Some(ReasonClass::QueueManager) && number != 2024;
+        let waits = OF_QUEUE_MANAGER.contains(&reason(number)) && number != 2024;
         if waits {
             pair.to.full.clear();
             pair.pass(Duration::from_secs(60));

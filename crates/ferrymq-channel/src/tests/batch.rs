@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     BatchEnd, BatchMessage, ChannelState, CloseReason, ReceiverFrame, ReceiverInput, ReceiverMca,
-    SenderFrame, SenderInput, StopMode, StopStatus,
+    RoutedMessage, SenderFrame, SenderInput, StopMode, StopStatus,
 };
 
 fn put(pair: &mut Pair, bodies: &[&str]) {
@@ -273,9 +273,11 @@ fn batch_message_of(batch: u8, number: u64, body: &str) -> SenderFrame {
     SenderFrame::Message(Box::new(BatchMessage {
         batch: batch_id(batch),
         number,
-        remote_queue: "Q".into(),
-        remote_queue_manager: "QM2".into(),
-        message: message(body, PERSISTENT),
+        routed: RoutedMessage {
+            remote_queue: "Q".into(),
+            remote_queue_manager: "QM2".into(),
+            message: message(body, PERSISTENT),
+        },
     }))
 }
 

@@ -30,6 +30,7 @@ pub(super) fn bind() -> Bind {
         heartbeat_interval: 0,
         fast: true,
         product_version: 9_040_200,
+        fast_count: None,
     }
 }
 
@@ -219,6 +220,8 @@ fn inv_h4_the_sender_compares_too_if_the_receiver_does_not() {
                 fast: true,
                 message_compression: Default::default(),
                 product_version: 0,
+                fast_received: None,
+                is_fast_count_complete: false,
             },
         )));
         pair.settle();
@@ -300,6 +303,8 @@ fn a_partner_that_agrees_to_what_was_not_proposed_is_left() {
         fast: true,
         message_compression: Default::default(),
         product_version: 0,
+        fast_received: None,
+        is_fast_count_complete: false,
     };
     let bad: [fn(&mut BindAccepted); 4] = [
         |a| a.batch_size = 4,

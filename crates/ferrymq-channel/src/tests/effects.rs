@@ -92,7 +92,7 @@ pub(super) fn sender_frame(frame: &SenderFrame) -> String {
             "Bind {} {}..{}",
             b.generation, b.last_confirmed, b.last_sent
         ),
-        SenderFrame::Message(m) => format!("Message {} {}", m.number, text(&m.message.body)),
+        SenderFrame::Message(m) => format!("Message {} {}", m.number, text(&m.routed.message.body)),
         SenderFrame::BatchEnd(e) => format!("BatchEnd {}..{}", e.first_number, e.last_number),
         SenderFrame::Fast(m) => format!("Fast {}", text(&m.message.body)),
         SenderFrame::Withdraw(w) => format!("Withdraw {}", w.number),

@@ -10,9 +10,9 @@ use super::{
     EXCEPTION, EXCEPTION_WITH_FULL_DATA, Kind, NON_PERSISTENT, PERSISTENT, message, reason,
     receiver_config, sender_config,
 };
-use crate::undelivered::MessageKind;
+
 use crate::{
-    ChannelState, DeadLetterSetting, FastMessage, ReceiverInput, SenderFrame, UndeliveredAction,
+    ChannelState, DeadLetterSetting, ReceiverInput, RoutedMessage, SenderFrame, UndeliveredAction,
 };
 
 #[test]
@@ -172,12 +172,14 @@ fn regression_fast_messages_behind_a_batch_message_are_put_when_the_link_breaks(
         SenderFrame::Message(Box::new(crate::BatchMessage {
             batch: ferrymq_types::UnitOfWorkId::new([9; 16]),
             number,
-            remote_queue: "Q".into(),
-            remote_queue_manager: "QM2".into(),
-            message: message(body, PERSISTENT),
+            routed: RoutedMessage {
+                remote_queue: "Q".into(),
+                remote_queue_manager: "QM2".into(),
+                message: message(body, PERSISTENT),
+            },
         }))
     };
-    let fast = SenderFrame::Fast(Box::new(FastMessage {
+    let fast = SenderFrame::Fast(Box::new(RoutedMessage {
         remote_queue: "Q".into(),
         remote_queue_manager: "QM2".into(),
         message: message("n", NON_PERSISTENT),
@@ -194,7 +196,7 @@ fn regression_fast_messages_behind_a_batch_message_are_put_when_the_link_breaks(
 #[test]
 fn a_persistent_message_never_comes_as_a_fast_one() {
     let mut pair = Pair::running();
-    let frame = SenderFrame::Fast(Box::new(FastMessage {
+    let frame = SenderFrame::Fast(Box::new(RoutedMessage {
         remote_queue: "Q".into(),
         remote_queue_manager: "QM2".into(),
         message: message("p", PERSISTENT),
@@ -238,14 +240,4 @@ fn a_fast_message_that_is_too_long_goes_to_the_dead_letter_queue_or_is_discarded
     assert_eq!(pair.from.discarded, [(long, reason(2218))]);
     assert_eq!(pair.to.bodies("Q"), ["after"]);
     assert_eq!(pair.sender.state(), ChannelState::Running);
-}
-
-#[test]
-fn kinds_follow_persistence() {
-    let kind = MessageKind::in_batch;
-    assert_eq!(kind(Persistence::Persistent), MessageKind::Persistent);
-    assert_eq!(
-        kind(Persistence::NonPersistent),
-        MessageKind::NonPersistentNormal
-    );
 }

@@ -22,7 +22,7 @@ pub(super) struct Pair {
     pub(super) receiver: Option<ReceiverMca>,
     /// The receivers of earlier connections.
     pub(super) past: Vec<ReceiverMca>,
-    /// Only frames travel, as with a partner of release 0.2.0.
+    /// The receiver keeps no count and names no refused batch, as one of release 0.2.0.
     pub(super) frames_only: bool,
     pub(super) from: SenderQueueManager,
     pub(super) to: ReceiverQueueManager,
@@ -280,10 +280,12 @@ impl Pair {
             return true;
         }
         if !self.hold_down {
-            if let Some(frame) = self.down.pop_front() {
-                if let Some(receiver) = self.receiver.as_ref().filter(|_| !self.frames_only) {
-                    self.sender.note_details(receiver.details());
+            if let Some(mut frame) = self.down.pop_front() {
+                if let (ReceiverFrame::Close(close), true) = (&mut frame, self.frames_only) {
+                    *close = Close::new(close.reason, close.text.clone());
                 }
+                let count = self.receiver.as_ref().and_then(ReceiverMca::fast_count);
+                self.sender.confirm_fast(count.map(|it| it.received));
                 self.sender_input(SenderInput::FrameReceived(frame));
                 return true;
             }

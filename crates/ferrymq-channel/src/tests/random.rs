@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{
     AskId, BatchConfirmed, BatchEnd, BatchMessage, BindAccepted, CallAnswer, Close, CloseReason,
-    FastMessage, MessageRefused, ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca,
-    ReceiverTimer, SenderEffect, SenderFrame, SenderInput, SenderMca, SenderTimer, StopMode,
+    MessageRefused, ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer,
+    RoutedMessage, SenderEffect, SenderFrame, SenderInput, SenderMca, SenderTimer, StopMode,
     StopStatus, Withdraw,
 };
 
@@ -46,27 +46,28 @@ fn kind() -> impl Strategy<Value = Kind> {
 fn frame() -> impl Strategy<Value = SenderFrame> {
     let name = prop::sample::select(vec!["Q", "", "not a name"]);
     prop_oneof![
-        1 => Just(SenderFrame::Bind(bind())),
-        8 => (0_u8..3, 0_u64..8, name.clone(), kind()).prop_map(|(batch, number, queue, kind)| {
-            SenderFrame::Message(Box::new(BatchMessage {
-                batch: batch_id(batch),
-                number,
+            1 => Just(SenderFrame::Bind(bind())),
+            8 => (0_u8..3, 0_u64..8, name.clone(), kind()).prop_map(|(batch, number, queue, kind)| {
+                SenderFrame::Message(Box::new(BatchMessage {
+                    batch: batch_id(batch),
+                    number,
+                    routed: RoutedMessage {remote_queue: queue.into(),
+                    remote_queue_manager: "QM2".into(),
+                    message: message("m", kind),
+                },
+    }))
+            }),
+            2 => (name, kind()).prop_map(|(queue, kind)| SenderFrame::Fast(Box::new(RoutedMessage {
                 remote_queue: queue.into(),
-                remote_queue_manager: "QM2".into(),
-                message: message("m", kind),
-            }))
-        }),
-        2 => (name, kind()).prop_map(|(queue, kind)| SenderFrame::Fast(Box::new(FastMessage {
-            remote_queue: queue.into(),
-            remote_queue_manager: String::new(),
-            message: message("f", kind),
-        }))),
-        4 => (0_u8..3, 0_u64..8, 0_u64..8).prop_map(|(batch, first_number, last_number)| {
-            SenderFrame::BatchEnd(BatchEnd { batch: batch_id(batch), first_number, last_number })
-        }),
-        2 => (0_u64..8).prop_map(|number| SenderFrame::Withdraw(Withdraw { number })),
-        1 => any::<bool>().prop_map(|answer| SenderFrame::Heartbeat { answer }),
-    ]
+                remote_queue_manager: String::new(),
+                message: message("f", kind),
+            }))),
+            4 => (0_u8..3, 0_u64..8, 0_u64..8).prop_map(|(batch, first_number, last_number)| {
+                SenderFrame::BatchEnd(BatchEnd { batch: batch_id(batch), first_number, last_number })
+            }),
+            2 => (0_u64..8).prop_map(|number| SenderFrame::Withdraw(Withdraw { number })),
+            1 => any::<bool>().prop_map(|answer| SenderFrame::Heartbeat { answer }),
+        ]
 }
 
 fn code() -> impl Strategy<Value = Option<u32>> {
@@ -111,9 +112,11 @@ fn conversation() -> impl Strategy<Value = Vec<Step>> {
                 steps.push(Step::Frame(SenderFrame::Message(Box::new(BatchMessage {
                     batch,
                     number,
-                    remote_queue: "Q".into(),
-                    remote_queue_manager: "QM2".into(),
-                    message: message("m", kind),
+                    routed: RoutedMessage {
+                        remote_queue: "Q".into(),
+                        remote_queue_manager: "QM2".into(),
+                        message: message("m", kind),
+                    },
                 }))));
                 steps.push(Step::Answer(None));
                 steps.push(Step::Answer(None));
@@ -268,6 +271,8 @@ fn accepted(last_committed: u64) -> ReceiverFrame {
         fast: true,
         message_compression: Default::default(),
         product_version: 0,
+        fast_received: None,
+        is_fast_count_complete: false,
     })
 }
 

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     AskId, BatchEnd, BatchMessage, Bind, ChannelState, DeadLetterSetting, ReceiverEffect,
-    ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame, UndeliveredAction,
-    silence_limit,
+    ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, RoutedMessage, SenderFrame,
+    UndeliveredAction, silence_limit,
 };
 
 /// A pair whose receiver has no use of a dead-letter queue, and cannot put on `BAD`.
@@ -366,7 +366,7 @@ fn inv_d6_a_full_dead_letter_queue_at_the_receiver_leaves_it_to_the_sender() {
 #[test]
 fn a_dead_letter_queue_that_is_none_is_not_used() {
     let mut receiver = receiver_config();
-    receiver.dead_letter = DeadLetterSetting::NoQueue(super::queue("DLQ"));
+    receiver.dead_letter = DeadLetterSetting::Blank;
     let mut pair = Pair::running_with(sender_config(), receiver);
     pair.to
         .full
@@ -656,9 +656,11 @@ fn regression_a_partner_that_falls_silent_before_it_withdraws_a_message_is_given
         SenderFrame::Message(Box::new(BatchMessage {
             batch: UnitOfWorkId::new([9; 16]),
             number,
-            remote_queue: "BAD".into(),
-            remote_queue_manager: "QM2".into(),
-            message: message(body, PERSISTENT),
+            routed: RoutedMessage {
+                remote_queue: "BAD".into(),
+                remote_queue_manager: "QM2".into(),
+                message: message(body, PERSISTENT),
+            },
         }))
     };
     let row = ReceiverRow {

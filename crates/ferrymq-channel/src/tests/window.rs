@@ -9,8 +9,8 @@ use super::{
 };
 use crate::{
     BatchConfirmed, BatchEnd, BatchMessage, Bind, ChannelState, DeadLetterSetting, ReceiverConfig,
-    ReceiverFrame, ReceiverInput, ReceiverMca, SenderConfig, SenderFrame, SenderInput, StopMode,
-    StopStatus,
+    ReceiverFrame, ReceiverInput, ReceiverMca, RoutedMessage, SenderConfig, SenderFrame,
+    SenderInput, StopMode, StopStatus,
 };
 
 /// Batches of two messages, so many at once.
@@ -259,9 +259,11 @@ fn receive(pair: &mut Pair, number: u8) {
     let message = SenderFrame::Message(Box::new(BatchMessage {
         batch,
         number: number.into(),
-        remote_queue: "Q".into(),
-        remote_queue_manager: "QM2".into(),
-        message: message(&number.to_string(), PERSISTENT),
+        routed: RoutedMessage {
+            remote_queue: "Q".into(),
+            remote_queue_manager: "QM2".into(),
+            message: message(&number.to_string(), PERSISTENT),
+        },
     }));
     let end = SenderFrame::BatchEnd(BatchEnd {
         batch,

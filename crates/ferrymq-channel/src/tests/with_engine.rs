@@ -30,6 +30,7 @@ use crate::{
 fn local_queue(id: u64, name: &str, usage: Usage) -> (ferrymq_types::QueueName, Queue) {
     let definition = LocalQueue {
         base: QueueBase {
+            redirected: None,
             id: ObjectId::new(id),
             name: queue(name),
             description: String::new(),
@@ -314,7 +315,8 @@ impl World {
             return false;
         } else if let Some(frame) = self.down.pop_front() {
             if let Some(receiver) = &self.receiver {
-                self.sender.note_details(receiver.details());
+                self.sender
+                    .confirm_fast(receiver.fast_count().map(|it| it.received));
             }
             self.sender_input(SenderInput::FrameReceived(frame));
         } else if self.receiver.take_if(|r| r.is_closed()).is_some() {

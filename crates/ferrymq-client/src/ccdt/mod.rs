@@ -107,9 +107,6 @@ pub enum CcdtError {
     /// It exceeds [`CCDT_BYTES_MAX`].
     #[error("the table is larger than the limit of {} MiB", CCDT_BYTES_MAX >> 20)]
     TooLarge,
-    /// Never returned; kept for programs that match on it.
-    #[error("this is a binary table")]
-    Binary,
     /// Wrong syntax or value, a missing or duplicate key, or a damaged binary table.
     #[error(transparent)]
     Invalid(#[from] Problem),
@@ -130,9 +127,7 @@ impl CcdtError {
         match self {
             Self::Fetch(_) => ReasonCode::CCDT_URL_ERROR,
             Self::NoEntry { .. } => ReasonCode::Q_MGR_NAME_ERROR,
-            Self::Read(_) | Self::TooLarge | Self::Binary | Self::Invalid(_) => {
-                ReasonCode::CLIENT_CONN_ERROR
-            }
+            Self::Read(_) | Self::TooLarge | Self::Invalid(_) => ReasonCode::CLIENT_CONN_ERROR,
         }
     }
 }

@@ -26,7 +26,8 @@ pub(super) fn for_url(uri: &Uri, variable: impl Fn(&str) -> Option<String>) -> O
         .find(|proxy| matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https))?;
     let mut proxy = Proxy::builder(named.protocol())
         .host(named.host())
-        .port(named.port());
+        .port(named.port())
+        .force_tunnel(true);
     if let Some(user) = named.username() {
         proxy = proxy
             .username(user)
@@ -35,9 +36,13 @@ pub(super) fn for_url(uri: &Uri, variable: impl Fn(&str) -> Option<String>) -> O
     let exceptions = variable("NO_PROXY").or_else(|| variable("no_proxy"));
     let exceptions = exceptions.as_deref().unwrap_or_default().split(',');
     for host in exceptions.map(str::trim).filter(|host| !host.is_empty()) {
-        // A domain includes its subdomains, and a URL has an IPv6 address in brackets.
-        for pattern in [host, &format!(".{host}"), &format!("[{host}]")] {
+        // A domain includes its subdomains.
+        for pattern in [host, &format!(".{host}")] {
             proxy = proxy.no_proxy(pattern);
+        }
+        // `10.1.` means `10.1.*`.
+        if host.ends_with('.') {
+            proxy = proxy.no_proxy(&format!("{host}*"));
         }
     }
     for loopback in ["localhost", "127.0.0.1", "[::1]"] {

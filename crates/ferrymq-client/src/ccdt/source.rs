@@ -3,11 +3,12 @@
 use std::fs::{self, File};
 use std::io::{self, Read, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use tokio::sync::watch;
 use ureq::http::Uri;
@@ -15,7 +16,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::selection::{Selection, fnv1a};
 use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector, binary, proxy};
-use crate::{ConnectionError, lock, platform};
+use crate::{ConnectionError, platform};
 
 /// The time limit for fetching a URL.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -134,11 +135,11 @@ impl LoadedCcdt {
         &'a self,
         wanted: &QueueManagerSelector,
     ) -> Result<impl Iterator<Item = usize> + Send + use<'a>, CcdtError> {
-        lock(&self.selection).order(&self.table, wanted)
+        self.selection.lock().order(&self.table, wanted)
     }
 
     pub(crate) fn report_failure(&self, entry: usize) {
-        lock(&self.selection).report_failure(entry);
+        self.selection.lock().report_failure(entry);
     }
 }
 
@@ -311,14 +312,14 @@ impl CcdtSource {
     fn fetch(&self, uri: &Uri) -> Result<Vec<u8>, ureq::Error> {
         let mut roots = rustls_native_certs::load_native_certs().certs;
         if let Some(path) = &self.authorities {
-            roots.extend(ferrymq_tls::load_certificates(path).map_err(io::Error::other)?);
+            roots.extend(ferrymq_tls::load_certificates(path, None).map_err(io::Error::other)?);
         }
         let roots: Vec<_> = roots
             .iter()
             .map(|der| Certificate::from_der(der).to_owned())
             .collect();
         let tls = TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .unversioned_rustls_crypto_provider(ferrymq_tls::provider(None))
             .root_certs(RootCerts::new_with_certs(&roots));
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(FETCH_TIMEOUT))

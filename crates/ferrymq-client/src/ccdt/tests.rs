@@ -179,6 +179,7 @@ fn proxies_match_the_vectors() {
             .as_ref()
             .map(|proxy| format!("{}:{}", proxy.host(), proxy.port()));
         assert_eq!(case["proxy"], json!(address), "{case}");
+        assert!(proxy.iter().all(ureq::Proxy::force_tunnel), "{case}");
         let credentials =
             proxy.and_then(|proxy| Some(format!("{}:{}", proxy.username()?, proxy.password()?)));
         assert_eq!(case["credentials"], json!(credentials), "{case}");

@@ -88,7 +88,7 @@ pub(super) async fn next_move(connector: &Connector, link: &Link, handles: &Regi
             }
         };
         let answer = tokio::select! {
-            answer = link.client().await_move(report.clone()) => answer,
+            answer = link.client.await_move(report.clone()) => answer,
             () = changed => continue,
         };
         let request = match answer {
@@ -133,11 +133,11 @@ pub(super) async fn prepare(
         obstacle.map_or(Ok(()), Err)
     };
     check_handles()?;
-    let via = link.origin().candidate();
+    let via = link.origin.candidate();
     let admitted = connector.member(via, request).boxed().await;
     let admitted = admitted.map_err(Declined::Target)?;
     let gate = link
-        .gate()
+        .gate
         .arm(leaves_replies)
         .ok_or(Obstacle::TargetUnusable)?;
     let deadline = Instant::now() + TRANSACTION_WAIT;
@@ -178,7 +178,7 @@ async fn arrive(
         instance: link.instance().unwrap_or_default().to_owned(),
         r#move: Some(request.clone()),
     };
-    if purpose == Purpose::Balance && !link.client().confirm_arrival(arrival).await? {
+    if purpose == Purpose::Balance && !link.client.confirm_arrival(arrival).await? {
         return Ok(None);
     }
     let reopened = handles.reopen(from, &link).await?;

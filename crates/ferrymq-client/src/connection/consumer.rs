@@ -124,7 +124,7 @@ impl MessageConsumer {
                     ..ConsumeCall::default()
                 };
                 let consumer = link
-                    .session()
+                    .session
                     .consume_with(call, ConsumeMode::Settle, self.prefetch)
                     .await;
                 stopped.insert((
@@ -134,12 +134,12 @@ impl MessageConsumer {
             }
         };
         consumer.ready().await;
-        let ticket = link.gate().enter(Work::Transaction).await?;
+        let ticket = link.gate.enter(Work::Transaction).await?;
         let delivered = consumer
             .next()
             .await
             .map_err(|error| link.classify(error))?;
-        let gate = link.gate();
+        let gate = &link.gate;
         gate.note(|exchanges| exchanges.got(&delivered.message));
         let transaction = Transaction::joining(&self.connection, link, ticket, |id| {
             consumer.join_call(delivered.delivery, id)

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use ferrymq_proto::v1::Obstacle;
@@ -15,7 +16,6 @@ use ferrymq_types::UnitOfWorkId;
 
 use super::exchanges::Exchanges;
 use super::link::Fault;
-use crate::lock;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Work {
@@ -90,7 +90,7 @@ impl Shared {
         loop {
             let mut changed = pin!(self.changed.notified());
             changed.as_mut().enable();
-            let result = check(&mut lock(&self.state));
+            let result = check(&mut self.state.lock());
             match result {
                 Some(result) => return result,
                 None => changed.await,
@@ -99,7 +99,7 @@ impl Shared {
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let was_open = state.phase == Phase::Open;
         change(&mut state);
         if !was_open {
@@ -162,7 +162,7 @@ impl Gate {
 
     /// Runs `send` before the link is retired, or not at all.
     pub(super) fn unless_retired<T>(&self, send: impl FnOnce() -> T) -> Option<T> {
-        let state = self.0.as_ref().map(|shared| lock(&shared.state));
+        let state = self.0.as_ref().map(|shared| shared.state.lock());
         let is_retired = state.as_ref().is_some_and(|it| it.phase == Phase::Retired);
         (!is_retired).then(send)
     }
@@ -170,19 +170,19 @@ impl Gate {
     /// Records a put or a received message. The caller holds a ticket.
     pub(super) fn note(&self, note: impl FnOnce(&mut Exchanges)) {
         if let Some(shared) = &self.0 {
-            note(&mut lock(&shared.state).exchanges);
+            note(&mut shared.state.lock().exchanges);
         }
     }
 
     pub(super) fn unit_begins(&self, id: UnitOfWorkId) {
         if let Some(shared) = &self.0 {
-            lock(&shared.state).units.insert(id);
+            shared.state.lock().units.insert(id);
         }
     }
 
     pub(super) fn unit_ended(&self, id: UnitOfWorkId) {
         if let Some(shared) = &self.0 {
-            lock(&shared.state).units.remove(&id);
+            shared.state.lock().units.remove(&id);
         }
     }
 
@@ -222,13 +222,13 @@ impl Armed {
 
     /// Why the gate has not closed.
     pub(super) fn obstacle(&self) -> Obstacle {
-        let unfinished = lock(&self.0.state).unfinished();
+        let unfinished = self.0.state.lock().unfinished();
         unfinished.unwrap_or(Obstacle::Transaction)
     }
 
     /// Retires a drained link. Returns its open units of work, in which the application has neither put nor seen anything.
     pub(super) fn retire(self) -> BTreeSet<UnitOfWorkId> {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.phase = Phase::Retired;
         std::mem::take(&mut state.units)
     }

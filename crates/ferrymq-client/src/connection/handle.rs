@@ -1,11 +1,12 @@
 //! Open queues and subscriptions, which are opened again on each new link.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use ferrymq_proto::v1::session_answer::Answer as Response;
@@ -23,7 +24,7 @@ use super::link::{Fault, Link};
 use super::transaction::message_of;
 use super::{Connection, MessageConsumer, Receipt};
 use crate::connector::{home_of, refusal};
-use crate::{ClientError, ConnectionError, lock};
+use crate::{ClientError, ConnectionError};
 
 /// Waits for the queue manager to notice that the previous session is gone, and to free what it held exclusively.
 #[derive(Debug)]
@@ -161,7 +162,7 @@ struct Object {
 impl Object {
     async fn on(&self, link: &Arc<Link>) -> Result<Opened, Fault> {
         let _turn = self.reopening.lock().await;
-        let previous = lock(&self.opened).clone();
+        let previous = self.opened.lock().clone();
         if previous.closed {
             return Err(Fault::Refused(refusal(
                 ReasonCode::HOBJ_ERROR,
@@ -172,17 +173,17 @@ impl Object {
             return Ok(previous);
         }
         let opened = self.definition.open(link, Some(&previous)).boxed().await?;
-        *lock(&self.opened) = opened.clone();
+        *self.opened.lock() = opened.clone();
         Ok(opened)
     }
 
     fn is_on(&self, link: &Link) -> bool {
-        std::ptr::eq(lock(&self.opened).link.as_ptr(), link)
+        std::ptr::eq(self.opened.lock().link.as_ptr(), link)
     }
 
     /// Closes it on its link. Its next use opens it again.
     fn release(&self) {
-        let mut opened = lock(&self.opened);
+        let mut opened = self.opened.lock();
         if let Some(link) = std::mem::take(&mut opened.link).upgrade() {
             for handle in [opened.subscription_handle, opened.queue_handle] {
                 if handle != 0 {
@@ -217,17 +218,19 @@ impl Registry {
     }
 
     fn add(&self, object: &Arc<Object>) {
-        let mut objects = lock(&self.objects);
+        let mut objects = self.objects.lock();
         objects.retain(|object| object.strong_count() > 0);
         objects.push(Arc::downgrade(object));
     }
 
     fn open_objects(&self) -> Vec<Arc<Object>> {
-        let mut objects: Vec<_> = lock(&self.objects)
+        let mut objects: Vec<_> = self
+            .objects
+            .lock()
             .iter()
             .filter_map(Weak::upgrade)
             .collect();
-        objects.retain(|object| !lock(&object.opened).closed);
+        objects.retain(|object| !object.opened.lock().closed);
         objects
     }
 
@@ -260,12 +263,12 @@ impl Registry {
         });
         objects
             .iter()
-            .find_map(|it| it.definition.obstacle(&lock(&it.opened)))
+            .find_map(|it| it.definition.obstacle(&it.opened.lock()))
     }
 
     /// What keeps the connection with its queue manager.
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        let obstacle = |object: &Arc<Object>| object.definition.obstacle(&lock(&object.opened));
+        let obstacle = |object: &Arc<Object>| object.definition.obstacle(&object.opened.lock());
         let in_doubt = (Arc::strong_count(&self.in_doubt) > 1).then_some(Obstacle::Transaction);
         self.open_objects().iter().find_map(obstacle).or(in_doubt)
     }
@@ -277,7 +280,7 @@ impl Registry {
         link: &Arc<Link>,
     ) -> Result<Reopened, ClientError> {
         let open = |object: Arc<Object>| async move {
-            let previous = lock(&object.opened).clone();
+            let previous = object.opened.lock().clone();
             let opened = object
                 .definition
                 .open(link, Some(&previous))
@@ -290,7 +293,7 @@ impl Registry {
         match try_join_all(objects.into_iter().map(open)).await {
             Ok(all) => Ok(Reopened(all)),
             Err(Fault::Refused(error)) => Err(error),
-            Err(Fault::Lost) => Err(link.session().ended().await),
+            Err(Fault::Lost) => Err(link.session.ended().await),
         }
     }
 }
@@ -302,7 +305,7 @@ pub(super) struct Reopened(Vec<(Arc<Object>, Opened)>);
 impl Reopened {
     pub(super) fn adopt(self) {
         for (object, opened) in self.0 {
-            *lock(&object.opened) = opened;
+            *object.opened.lock() = opened;
         }
     }
 }
@@ -334,7 +337,7 @@ impl Connection {
         let mut search = Search::default();
         let (opened, _ticket) = loop {
             let link = self.link().await?;
-            let Ok(ticket) = link.gate().enter(Work::Call).await else {
+            let Ok(ticket) = link.gate.enter(Work::Call).await else {
                 continue;
             };
             match definition.open(&link, None).boxed().await {
@@ -370,7 +373,7 @@ impl QueueHandle {
     /// The resolved name of the queue. `ResolvedQName`.
     #[must_use]
     pub fn name(&self) -> String {
-        lock(&self.object.opened).queue.clone()
+        self.object.opened.lock().queue.clone()
     }
 
     /// As [`Connection::put`]. The destination in `put` is ignored.
@@ -458,7 +461,7 @@ impl QueueHandle {
             })
         };
         let (_, _ticket) = self.call_with_ticket(&close).await?;
-        let mut opened = lock(&self.object.opened);
+        let mut opened = self.object.opened.lock();
         opened.closed = true;
         opened.subscription_handle = 0;
         if is_queue {
@@ -482,7 +485,7 @@ impl QueueHandle {
         let mut search = Search::default();
         loop {
             let (link, opened) = self.current().await?;
-            let Ok(ticket) = link.gate().enter(Work::Call).await else {
+            let Ok(ticket) = link.gate.enter(Work::Call).await else {
                 continue;
             };
             match link.call(call(&opened)).await {
@@ -556,7 +559,7 @@ impl QueueHandle {
         if fault.is(ReasonCode::HOME_ELSEWHERE) {
             self.object.release();
         }
-        let mut opened = lock(&self.object.opened);
+        let mut opened = self.object.opened.lock();
         let deleted = opened.adopted && fault.is(ReasonCode::Q_DELETED);
         if deleted {
             opened.link = Weak::new();
@@ -573,7 +576,7 @@ impl SubscriptionHandle {
     /// The resolved topic string.
     #[must_use]
     pub fn topic(&self) -> String {
-        lock(&self.0.object.opened).topic.clone()
+        self.0.object.opened.lock().topic.clone()
     }
 
     /// The queue from which to get or consume its publications.

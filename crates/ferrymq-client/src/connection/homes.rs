@@ -18,7 +18,7 @@ use super::backoff::Backoff;
 use super::balancing::{self, Declined, Prepared, Purpose};
 use super::link::{Fault, Link};
 use crate::connector::home_of;
-use crate::{ClientError, Connector, lock};
+use crate::{ClientError, Connector};
 
 /// Moves for one call. More mean that other calls of the connection need another member.
 const MOVES_MAX: u32 = 5;
@@ -39,7 +39,7 @@ pub(super) struct Requests {
     sender: mpsc::Sender<Request>,
     receiver: Mutex<mpsc::Receiver<Request>>,
     /// When the link last failed to leave a full disk.
-    stayed_full: std::sync::Mutex<Option<Instant>>,
+    stayed_full: parking_lot::Mutex<Option<Instant>>,
 }
 
 impl Default for Requests {
@@ -48,14 +48,14 @@ impl Default for Requests {
         Self {
             sender,
             receiver: Mutex::new(receiver),
-            stayed_full: std::sync::Mutex::default(),
+            stayed_full: parking_lot::Mutex::default(),
         }
     }
 }
 
 /// Returns when the link is ready to be replaced, for a call or for balancing. A call goes first.
 pub(super) async fn next_move(connector: &Connector, link: &Link, handles: &Registry) -> Prepared {
-    let mut requests = link.home_requests().receiver.lock().await;
+    let mut requests = link.home_requests.receiver.lock().await;
     loop {
         let (home, mut answer) = tokio::select! {
             Some(request) = requests.recv() => request,
@@ -81,13 +81,13 @@ pub(super) async fn restore(
     if let Some(home) = handles.restore(&link).await
         && link.instance().is_some()
         && let Ok(admitted) = connector
-            .member(link.origin().candidate(), &home)
+            .member(link.origin.candidate(), &home)
             .boxed()
             .await
         && let Ok(at_home) = Link::open(connector, admitted, None).boxed().await
     {
         let limit = connector.options().connect_timeout;
-        drop(tokio::time::timeout(limit, link.session().finish()).await);
+        drop(tokio::time::timeout(limit, link.session.finish()).await);
         handles.restore(&at_home).await;
         return at_home;
     }
@@ -98,17 +98,13 @@ pub(super) async fn restore(
 async fn ask(link: &Link, home: Move) -> Option<Declined> {
     let asking = async {
         let (answer, declined) = oneshot::channel();
-        link.home_requests()
-            .sender
-            .send((home, answer))
-            .await
-            .ok()?;
+        link.home_requests.sender.send((home, answer)).await.ok()?;
         declined.await.ok()
     };
     tokio::select! {
         Some(declined) = asking => Some(declined),
-        () = link.gate().retired() => None,
-        _ = link.session().ended() => None,
+        () = link.gate.retired() => None,
+        _ = link.session.ended() => None,
     }
 }
 
@@ -194,8 +190,12 @@ impl Attempts {
     ) -> Result<(), ClientError> {
         if let Some(home) = home_of(&error) {
             let is_full = error.reason() == ReasonCode::STORAGE_MEDIUM_FULL;
-            let stayed_full = &link.home_requests().stayed_full;
-            if is_full && lock(stayed_full).is_some_and(|at| at.elapsed() < STAY_TIME) {
+            let stayed_full = &link.home_requests.stayed_full;
+            if is_full
+                && stayed_full
+                    .lock()
+                    .is_some_and(|at| at.elapsed() < STAY_TIME)
+            {
                 return Err(error);
             }
             let declined = if seeker == Seeker::Transaction {
@@ -221,7 +221,7 @@ impl Attempts {
                 );
             }
             if is_full {
-                *lock(stayed_full) = Some(Instant::now());
+                *stayed_full.lock() = Some(Instant::now());
                 return Err(error);
             }
             if !may_pass(&declined) {
@@ -230,7 +230,7 @@ impl Attempts {
                 return if has_stayed { Err(error) } else { Ok(()) };
             }
         }
-        let options = link.origin().options();
+        let options = link.origin.options();
         let limit = match seeker {
             Seeker::Established => options.reconnect_timeout,
             Seeker::Call | Seeker::Transaction => {

@@ -17,7 +17,7 @@ use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 use super::backoff::Backoff;
 use super::{Connection, QueueHandle};
-use crate::{Candidate, Client, ClientError, ConnectionError, Connector, lock};
+use crate::{Candidate, Client, ClientError, ConnectionError, Connector};
 
 /// The default wait when the application could go on: enough to ask a node that is still up.
 const TIMEOUT_SHORT: Duration = Duration::from_millis(500);
@@ -31,7 +31,7 @@ pub(super) struct Origin {
     candidate: Candidate,
     identity: HandshakeResponse,
     /// The latest report of a replicated queue manager.
-    location: std::sync::Mutex<Option<Location>>,
+    location: parking_lot::Mutex<Option<Location>>,
     /// Whether the node itself has ended the session, as for a move. The queue manager is then expected back.
     stop_was_announced: AtomicBool,
     /// Shared by all lost calls of the link, so that they need one connection and one backoff.
@@ -73,11 +73,11 @@ impl Origin {
     }
 
     pub(super) fn location(&self) -> Option<Location> {
-        lock(&self.location).clone()
+        self.location.lock().clone()
     }
 
     pub(super) fn set_location(&self, location: Location) {
-        *lock(&self.location) = Some(location);
+        *self.location.lock() = Some(location);
     }
 
     /// Notes why the link was lost.
@@ -300,8 +300,8 @@ impl Connection {
         let origin = &*doubt.origin;
         let current = self
             .live_link()
-            .filter(|link| origin.is_same_queue_manager(link.origin()));
-        let client = match current.map(|link| link.client().clone()).or(cached.take()) {
+            .filter(|link| origin.is_same_queue_manager(&link.origin));
+        let client = match current.map(|link| link.client.clone()).or(cached.take()) {
             Some(client) => client,
             None => origin.dial().await?,
         };
@@ -313,11 +313,11 @@ impl Connection {
     /// The other members of a uniform cluster answer for one that has handed over. Any other queue manager refuses its id.
     async fn ask_heir(&self, doubt: &InDoubt) -> Option<Option<Outcome>> {
         let (origin, link) = (&doubt.origin, self.live_link()?);
-        if origin.is_same_queue_manager(link.origin()) {
+        if origin.is_same_queue_manager(&link.origin) {
             return None;
         }
         doubt
-            .ask(link.client(), link.origin().queue_manager())
+            .ask(&link.client, link.origin.queue_manager())
             .await
             .ok()
     }

@@ -35,13 +35,13 @@ impl Fault {
 
 #[derive(Debug)]
 pub(super) struct Link {
-    client: Client,
-    session: Session,
-    origin: Arc<Origin>,
+    pub(super) client: Client,
+    pub(super) session: Session,
+    pub(super) origin: Arc<Origin>,
     /// The secret of a session that can be moved.
     instance: Option<String>,
-    gate: Gate,
-    home_requests: Requests,
+    pub(super) gate: Gate,
+    pub(super) home_requests: Requests,
 }
 
 impl Link {
@@ -102,14 +102,6 @@ impl Link {
         self.instance.as_deref()
     }
 
-    pub(super) fn home_requests(&self) -> &Requests {
-        &self.home_requests
-    }
-
-    pub(super) fn gate(&self) -> &Gate {
-        &self.gate
-    }
-
     /// Ends the empty units of work of a retired link. A message that one of their gets has just taken keeps its backout count.
     pub(super) fn release(&self, units: impl IntoIterator<Item = UnitOfWorkId>) {
         for unit in units {
@@ -119,18 +111,6 @@ impl Link {
                 ..BackCall::default()
             })));
         }
-    }
-
-    pub(super) fn client(&self) -> &Client {
-        &self.client
-    }
-
-    pub(super) fn session(&self) -> &Session {
-        &self.session
-    }
-
-    pub(super) fn origin(&self) -> &Arc<Origin> {
-        &self.origin
     }
 
     pub(super) fn queue_manager(&self) -> &str {

@@ -110,7 +110,7 @@ impl Connection {
     /// # Errors
     /// The error that closed the connection.
     pub async fn client(&self) -> Result<Client, ConnectionError> {
-        Ok(self.link().await?.client().clone())
+        Ok(self.link().await?.client.clone())
     }
 
     /// Closes the connection for all clones, and waits until the queue manager has backed out open transactions and closed
@@ -119,7 +119,7 @@ impl Connection {
         self.supervisor.abort();
         let closed = ClientError::Broken("the application closed it".to_owned());
         if let Ok(link) = self.state.send_replace(Err(closed.into())) {
-            link.session().finish().await;
+            link.session.finish().await;
         }
     }
 

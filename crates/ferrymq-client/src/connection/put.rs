@@ -118,7 +118,7 @@ impl Connection {
         search: &mut Search,
         report: &mut Report<'_>,
     ) -> Vec<(usize, PutRequest)> {
-        let Ok(ticket) = link.gate().enter(Work::Call).await else {
+        let Ok(ticket) = link.gate.enter(Work::Call).await else {
             return puts;
         };
         let receipt = |response| Receipt {
@@ -131,7 +131,7 @@ impl Connection {
                 put.unit_of_work_id =
                     Bytes::copy_from_slice(&rand::random::<[u8; UnitOfWorkId::LENGTH]>());
             }
-            let doubt = InDoubt::of_put(&put, link.origin());
+            let doubt = InDoubt::of_put(&put, &link.origin);
             match link.send(Call::Put(PutCall {
                 put: Some(put.clone()),
                 handle,
@@ -159,7 +159,7 @@ impl Connection {
                     homeless.push((index, put, error));
                 }
                 Ok(Response::Put(response)) => {
-                    link.gate().note(|exchanges| exchanges.put(&put, &response));
+                    link.gate.note(|exchanges| exchanges.put(&put, &response));
                     report(index, Ok(receipt(response)));
                 }
                 Err(fault) if queue.is_some_and(|queue| queue.reopens_after(&fault)) => {
@@ -186,7 +186,7 @@ impl Connection {
         for (index, put, mut doubt) in lost {
             doubt.describe_put(&put, queue);
             let timeout = link
-                .origin()
+                .origin
                 .in_doubt_timeout()
                 .saturating_sub(waiting_since.elapsed());
             let outcome = self.resolve(&doubt, timeout).await;

@@ -60,8 +60,14 @@ impl RequestHandle {
         self.replies.name()
     }
 
-    /// As [`Requester::request`](crate::Requester::request). The request is put once. Its reply goes to the queue manager that
-    /// accepted it, so it is not received if the connection moves to another one meanwhile.
+    /// Puts a request outside a transaction, and waits for the message whose `CorrelId` is the request's `MsgId`. With the report
+    /// option `MQRO_PASS_CORREL_ID` it waits for the request's `CorrelId` instead, which is generated if there is none.
+    ///
+    /// A request without an expiry, and its reply, expire when the wait ends. One without a persistence is non-persistent if the
+    /// reply queue is temporary.
+    ///
+    /// The request is put once. Its reply goes to the queue manager that accepted it, so it is not received if the connection moves
+    /// to another one meanwhile.
     ///
     /// # Errors
     /// As [`Connection::put`] and [`QueueHandle::get`].
@@ -72,10 +78,8 @@ impl RequestHandle {
     ) -> Result<Reply, ConnectionError> {
         // The reply queue must exist before the request leaves.
         self.replies.current().await?;
-        // The queue manager that accepts the request fills in its own name.
-        let put = self
-            .queue_type
-            .request(put.into(), wait, &self.replies.name(), "");
+        let name = self.replies.name();
+        let put = self.queue_type.request(put.into(), wait, &name);
         let by_correlation_id = passes_correlation_id(&put);
         let request = self.connection.put(put).await?.response;
         let id = if by_correlation_id {

@@ -41,9 +41,9 @@ pub(super) async fn run(
     loop {
         let since = Instant::now();
         let next = tokio::select! {
-            cause = link.session().ended() => Err(cause),
+            cause = link.session.ended() => Err(cause),
             cause = watchdog::superseded(&connector, &link) => {
-                link.session().abort(&cause);
+                link.session.abort(&cause);
                 Err(cause)
             }
             prepared = homes::next_move(&connector, &link, &handles) => Ok(prepared),
@@ -56,14 +56,14 @@ pub(super) async fn run(
                 publish(Ok(link.clone()));
                 options.report(&Event::Moved {
                     queue_manager: link.queue_manager().to_owned(),
-                    address: link.client().address(),
+                    address: link.client.address(),
                 });
-                drop(timeout(CLOSE_TIMEOUT, old.session().finish()).await);
+                drop(timeout(CLOSE_TIMEOUT, old.session.finish()).await);
                 continue;
             }
         };
         let enabled = connector
-            .reconnect_mode(link.origin().candidate())
+            .reconnect_mode(link.origin.candidate())
             .is_enabled();
         if !enabled || STOPPED_BY_OPERATOR.contains(&cause.reason().get()) {
             return publish(Err(cause.into()));
@@ -88,13 +88,13 @@ pub(super) async fn run(
         publish(Ok(link.clone()));
         options.report(&Event::Reconnected {
             queue_manager: link.queue_manager().to_owned(),
-            address: link.client().address(),
+            address: link.client.address(),
         });
     }
 }
 
 fn epoch(link: &Link) -> Option<u64> {
-    link.origin().location().map(|location| location.epoch)
+    link.origin.location().map(|location| location.epoch)
 }
 
 async fn reconnect(
@@ -107,7 +107,7 @@ async fn reconnect(
     let rounds = async {
         loop {
             backoff.wait().await;
-            let round = Link::establish(connector, Some(lost.origin()));
+            let round = Link::establish(connector, Some(&lost.origin));
             match connector.options().paced(round).await {
                 Err(ConnectionError::Unavailable(attempts)) if attempts.are_final() => {
                     return Err(ConnectionError::Unavailable(attempts));

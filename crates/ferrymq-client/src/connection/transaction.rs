@@ -63,7 +63,7 @@ pub(super) struct Unit {
 impl Unit {
     fn begin(link: Arc<Link>) -> Result<Self, Fault> {
         let id = UnitOfWorkId::new(rand::random());
-        link.gate().unit_begins(id);
+        link.gate.unit_begins(id);
         let mut unit = Self {
             link,
             id,
@@ -117,13 +117,13 @@ impl Unit {
     async fn enter(&self, work: Work) -> Result<Option<Ticket>, Fault> {
         match self.ticket {
             Some(_) => Ok(None),
-            None => self.link.gate().enter(work).await.map(Some),
+            None => self.link.gate.enter(work).await.map(Some),
         }
     }
 
     async fn put(&mut self, call: PutCall) -> Result<Response, Fault> {
         let ticket = self.enter(Work::Transaction).await?;
-        let gate = self.link.gate();
+        let gate = &self.link.gate;
         let put = self.link.instance().and_then(|_| call.put.clone());
         let response = self.link.call(Call::Put(call)).await?;
         if let (Some(put), Response::Put(response)) = (&put, &response) {
@@ -148,8 +148,8 @@ impl Unit {
         {
             let ticket = self.enter(Work::Transaction).await?;
             self.ticket = self.ticket.take().or(ticket);
-            self.link.gate().note(|exchanges| exchanges.got(message));
-        } else if self.link.gate().is_retired() {
+            self.link.gate.note(|exchanges| exchanges.got(message));
+        } else if self.link.gate.is_retired() {
             return Err(Fault::Lost);
         }
         Ok(response)
@@ -167,7 +167,7 @@ impl Drop for Unit {
             };
             drop(self.link.send(Call::Back(back)));
         }
-        self.link.gate().unit_ended(self.id);
+        self.link.gate.unit_ended(self.id);
     }
 }
 
@@ -407,7 +407,7 @@ impl Transaction {
         let commit = Call::Commit(CommitCall {
             unit_of_work_id: unit.id(),
         });
-        let doubt = InDoubt::new(unit.id, unit.link.origin());
+        let doubt = InDoubt::new(unit.id, &unit.link.origin);
         let answer = match unit.check().await.and_then(|()| unit.link.send(commit)) {
             Ok(answer) => answer,
             Err(Fault::Refused(error)) => return Err(error.into()),
@@ -425,7 +425,7 @@ impl Transaction {
         }
         match self
             .connection
-            .resolve(&doubt, unit.link.origin().in_doubt_timeout())
+            .resolve(&doubt, unit.link.origin.in_doubt_timeout())
             .await?
         {
             Outcome::Committed { .. } => Ok(()),

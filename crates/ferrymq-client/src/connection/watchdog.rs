@@ -18,7 +18,7 @@ const SILENCE_MAX: Duration = Duration::from_millis(500);
 
 /// Returns when the link's node is silent and another replica has taken over. A node that is merely slow keeps its clients.
 pub(super) async fn superseded(connector: &Connector, link: &Link) -> ClientError {
-    let origin = link.origin();
+    let origin = &link.origin;
     loop {
         let location = origin.location();
         sleep(
@@ -39,7 +39,7 @@ pub(super) async fn superseded(connector: &Connector, link: &Link) -> ClientErro
                 .1
         };
         tokio::select! {
-            answer = link.client().location() => {
+            answer = link.client.location() => {
                 // A node that answers and is no longer active ends the session itself.
                 if let Some(location) = answer.ok().flatten().filter(|location| location.active) {
                     origin.set_location(location);

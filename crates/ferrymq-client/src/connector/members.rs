@@ -12,7 +12,7 @@ use ferrymq_types::ReasonCode;
 
 use super::options::parse_connection_name;
 use super::{Addresses, Admitted, Candidate, Connector, Event, Reconnect, refusal};
-use crate::{Client, ClientError, QueueManagerSelector, ServerUrl, lock};
+use crate::{Client, ClientError, QueueManagerSelector, ServerUrl};
 
 /// Addresses accepted from a request: five replicas and their replacements.
 const ADDRESSES_MAX: usize = 10;
@@ -147,7 +147,7 @@ impl Connector {
     /// Remembers a member that the route lacks, because the members that it lists may be removed.
     fn learn(&self, candidate: Candidate) {
         if candidate.member.is_some() {
-            let mut learned = lock(&self.learned);
+            let mut learned = self.learned.lock();
             learned.retain(|known| known.member != candidate.member);
             learned.insert(0, candidate);
             learned.truncate(LEARNED_MAX);

@@ -5,12 +5,13 @@ mod members;
 mod options;
 mod replicas;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -23,7 +24,7 @@ use ferrymq_types::{ChannelName, ReasonCode};
 
 use crate::ccdt::{Entry, LoadedCcdt};
 use crate::connect::Introduction;
-use crate::{Client, ClientError, QueueManagerSelector, ServerUrl, lock};
+use crate::{Client, ClientError, QueueManagerSelector, ServerUrl};
 
 pub(crate) use error::refusal;
 pub use error::{Attempt, Attempts, ConnectionError};
@@ -267,7 +268,7 @@ impl Connector {
         };
         let loaded = source.load().await?;
         let warning = loaded.warning();
-        let previous = std::mem::replace(&mut *lock(&self.warning), warning.clone());
+        let previous = std::mem::replace(&mut *self.warning.lock(), warning.clone());
         if let Some(warning) = warning.filter(|warning| previous.as_ref() != Some(warning)) {
             self.options
                 .report(&Event::CcdtWarning(format!("CCDT {source}: {warning}")));
@@ -297,7 +298,7 @@ impl Connector {
             credentials.authorization()?;
         }
         let addresses = self.addresses().await?;
-        let learned = lock(&self.learned).clone();
+        let learned = self.learned.lock().clone();
         let listed = addresses.candidates(&self.options.queue_manager)?;
         let mut candidates = listed.chain(learned);
         let mut running = FuturesUnordered::new();

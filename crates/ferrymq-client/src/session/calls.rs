@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{ChunkCall, CreditCall, PutCall, SessionCall, SessionRequest};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 use tokio_stream::Stream;
 
@@ -55,7 +56,7 @@ impl Default for Calls {
 
 impl Calls {
     fn state(&self) -> MutexGuard<'_, State> {
-        crate::lock(&self.state)
+        self.state.lock()
     }
 
     /// Waits until one more call can be queued.

@@ -1,6 +1,5 @@
 //! Consuming: the queue manager pushes messages as they come, as many as there is credit for.
 
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -45,8 +44,8 @@ pub struct Consumer {
     call_id: u64,
     mode: ConsumeMode,
     deliveries: mpsc::UnboundedReceiver<Sent>,
-    /// Received by [`Consumer::ready`], and not taken yet. The wrapper keeps the released auto traits.
-    first: AssertUnwindSafe<Option<Sent>>,
+    /// Received by [`Consumer::ready`], and not taken yet.
+    first: Option<Sent>,
     deadline: Option<Deadline>,
     /// Messages that may be under way or unsettled at once.
     window: u32,
@@ -99,13 +98,8 @@ impl Session {
             ..consume
         };
         let (sender, deliveries) = mpsc::unbounded_channel();
-        let calls = &self.line.calls;
-        let room = Deadline::apply_to_result(self.deadline, async {
-            calls.room().await;
-            Ok(())
-        });
-        room.await?;
-        let call_id = calls.push(Call::Consume(consume), |call_id| {
+        self.line.room(self.deadline).await?;
+        let call_id = self.line.calls.push(Call::Consume(consume), |call_id| {
             self.line.waiters.consume(call_id, sender)
         })?;
         Ok(Consumer {
@@ -113,7 +107,7 @@ impl Session {
             call_id,
             mode,
             deliveries,
-            first: AssertUnwindSafe(None),
+            first: None,
             deadline: self.deadline,
             window,
             taken: 0,
@@ -137,7 +131,7 @@ impl Consumer {
 
     /// Waits until [`Consumer::next`] returns at once. The message does not count as given to the application yet.
     pub(crate) async fn ready(&mut self) {
-        *self.first = Some(self.receive().await);
+        self.first = Some(self.receive().await);
     }
 
     async fn receive(&mut self) -> Sent {
@@ -213,7 +207,8 @@ impl Consumer {
         deliveries: Vec<u64>,
         id: Option<UnitOfWorkId>,
     ) -> Result<Answer<()>, ClientError> {
-        self.settle(deliveries, Settlement::Commit, id).await
+        let settle = self.settlement(deliveries, Settlement::Commit, id);
+        self.send_settlement(settle).await
     }
 
     /// Gives messages back to their places with a backout count one higher.
@@ -225,7 +220,8 @@ impl Consumer {
         deliveries: Vec<u64>,
         id: Option<UnitOfWorkId>,
     ) -> Result<Answer<()>, ClientError> {
-        self.settle(deliveries, Settlement::BackOut, id).await
+        let settle = self.settlement(deliveries, Settlement::BackOut, id);
+        self.send_settlement(settle).await
     }
 
     /// Gives messages back and says why: for the record of those that leave their queue by it. With `reject` all do, however few
@@ -247,18 +243,6 @@ impl Consumer {
         self.send_settlement(settle).await
     }
 
-    /// Gives messages back that did not fail, as when an application stops: they return as they were, a thousand times each.
-    ///
-    /// # Errors
-    /// As [`Consumer::send_commit`].
-    pub async fn send_release(&self, deliveries: Vec<u64>) -> Result<Answer<()>, ClientError> {
-        let settle = SettleCall {
-            release: true,
-            ..self.settlement(deliveries, Settlement::BackOut, None)
-        };
-        self.send_settlement(settle).await
-    }
-
     /// Lets messages belong to an open unit of work of the session.
     ///
     /// # Errors
@@ -268,23 +252,13 @@ impl Consumer {
         deliveries: Vec<u64>,
         unit_of_work: UnitOfWorkId,
     ) -> Result<Answer<()>, ClientError> {
-        self.settle(deliveries, Settlement::Join, Some(unit_of_work))
-            .await
+        let settle = self.settlement(deliveries, Settlement::Join, Some(unit_of_work));
+        self.send_settlement(settle).await
     }
 
     /// The call that adds one delivery to a unit of work.
     pub(crate) fn join_call(&self, delivery: u64, unit_of_work: UnitOfWorkId) -> Call {
         Call::Settle(self.settlement(vec![delivery], Settlement::Join, Some(unit_of_work)))
-    }
-
-    async fn settle(
-        &self,
-        deliveries: Vec<u64>,
-        settlement: Settlement,
-        id: Option<UnitOfWorkId>,
-    ) -> Result<Answer<()>, ClientError> {
-        let settle = self.settlement(deliveries, settlement, id);
-        self.send_settlement(settle).await
     }
 
     fn settlement(

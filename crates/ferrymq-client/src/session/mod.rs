@@ -9,8 +9,9 @@ mod subscription;
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::session_answer::Answer as Response;
@@ -29,7 +30,7 @@ use crate::{Client, ClientError};
 
 pub use consumer::{ConsumeMode, Consumer, Delivered};
 pub use queue::{GotMessage, Queue};
-pub use request_reply::{Reply, ReplyQueue, Requester, reply_to};
+pub use request_reply::{Reply, ReplyQueue, reply_to};
 pub(crate) use request_reply::{ReplyQueueType, descriptor_of, expiry_of, passes_correlation_id};
 pub use subscription::Subscription;
 
@@ -40,7 +41,8 @@ pub use subscription::Subscription;
 /// A session that is dropped or lost backs out its open units of work.
 pub struct Session {
     line: Arc<Line>,
-    reader: Reader,
+    /// The task that hands out answers.
+    reader: AbortOnDropHandle<()>,
     deadline: Option<Deadline>,
 }
 
@@ -51,14 +53,24 @@ struct Line {
     waiters: Waiters,
 }
 
-/// The task that hands out answers; it ends with the session.
-struct Reader(JoinHandle<()>);
-
-impl Drop for Reader {
-    fn drop(&mut self) {
-        self.0.abort();
+impl Line {
+    /// Waits until one more call can be queued.
+    async fn room(&self, deadline: Option<Deadline>) -> Result<(), ClientError> {
+        Deadline::apply_to_result(deadline, self.calls.room().map(Ok)).await
     }
 }
+
+/// A function that reads the answer of one kind, and gives `None` for any other.
+macro_rules! expecting {
+    ($kind:ident) => {
+        |response| match response {
+            ferrymq_proto::v1::session_answer::Answer::$kind(answer) => Some(answer),
+            _ => None,
+        }
+    };
+}
+use expecting;
+use tonic::metadata::MetadataValue;
 
 impl Drop for Session {
     fn drop(&mut self) {
@@ -149,21 +161,17 @@ impl Client {
         let line = Arc::<Line>::default();
         let mut messaging = self.messaging();
         let mut calls = tonic::Request::new(calls::Frames::new(line.clone()));
-        for flag in ["ferrymq-strict-commit", "ferrymq-extended-wait"] {
-            let value = tonic::metadata::AsciiMetadataValue::from_static("true");
-            calls.metadata_mut().insert(flag, value);
-        }
+        let (metadata, yes) = (calls.metadata_mut(), MetadataValue::from_static("true"));
+        metadata.insert("ferrymq-strict-commit", yes.clone());
+        metadata.insert("ferrymq-extended-wait", yes.clone());
         if instance.is_some_and(|instance| instance != "fixed") {
-            let follows = tonic::metadata::AsciiMetadataValue::from_static("true");
-            calls
-                .metadata_mut()
-                .insert("ferrymq-follows-homes", follows);
+            metadata.insert("ferrymq-follows-homes", yes);
         }
         if let Some(Ok(instance)) = instance.map(str::parse) {
-            calls.metadata_mut().insert("ferrymq-instance", instance);
+            metadata.insert("ferrymq-instance", instance);
         }
         let answers = self.answer(messaging.session(calls)).await?;
-        let reader = Reader(tokio::spawn(answers::hand_out(answers, line.clone())));
+        let reader = AbortOnDropHandle::new(tokio::spawn(answers::hand_out(answers, line.clone())));
         Ok(Session {
             line,
             reader,
@@ -201,11 +209,7 @@ impl Session {
             syncpoint: bytes_of(syncpoint),
             ..PutCall::default()
         };
-        let read = |response| match response {
-            Response::Put(put) => Some(put),
-            _ => None,
-        };
-        self.send(Call::Put(put), read).await
+        self.send(Call::Put(put), expecting!(Put)).await
     }
 
     /// As [`Session::send_put`], where only the message id matters: cheaper, since many answers travel as one.
@@ -356,7 +360,7 @@ impl Session {
     /// [`ClientError::TimedOut`] at the client's deadline.
     pub async fn close(mut self) -> Result<(), ClientError> {
         self.line.calls.close();
-        let reader = &mut self.reader.0;
+        let reader = &mut self.reader;
         Deadline::apply_to_result(self.deadline, async {
             // The reader ends with the stream; that it ended badly matters to nobody any more.
             drop(reader.await);
@@ -417,11 +421,7 @@ async fn send<T>(
     call: Call,
     read: fn(Response) -> Option<T>,
 ) -> Result<Answer<T>, ClientError> {
-    let room = Deadline::apply_to_result(deadline, async {
-        line.calls.room().await;
-        Ok(())
-    });
-    room.await?;
+    line.room(deadline).await?;
     enqueue(line, deadline, call, read)
 }
 

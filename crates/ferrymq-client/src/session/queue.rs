@@ -11,7 +11,7 @@ use ferrymq_proto::v1::{
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
-use super::{ConsumeMode, Consumer, Session, bytes_of, done};
+use super::{ConsumeMode, Consumer, Session, bytes_of, done, expecting};
 use crate::ClientError;
 
 /// An open queue. It is closed with its session, or by [`Queue::close`].
@@ -86,11 +86,7 @@ impl Session {
     /// What the queue manager says, such as 2085 for an unknown name, 2042 for a queue that another has for itself, 2046 if
     /// nothing is asked of it; what ends the session.
     pub async fn open(&self, open: OpenCall) -> Result<Queue<'_>, ClientError> {
-        let read = |response| match response {
-            Response::Open(open) => Some(open),
-            _ => None,
-        };
-        let opened = self.ask(Call::Open(open), read).await?;
+        let opened = self.ask(Call::Open(open), expecting!(Open)).await?;
         Ok(Queue {
             session: self,
             handle: opened.handle,
@@ -116,11 +112,7 @@ impl Session {
             handle,
             names: names.iter().map(|name| (*name).to_owned()).collect(),
         };
-        let read = |response| match response {
-            Response::Inquire(answer) => Some(answer),
-            _ => None,
-        };
-        self.ask(Call::Inquire(inquire), read).await
+        self.ask(Call::Inquire(inquire), expecting!(Inquire)).await
     }
 }
 
@@ -134,9 +126,7 @@ impl<'a> Queue<'a> {
             resolved_queue_manager: String::new(),
         }
     }
-}
 
-impl Queue<'_> {
     /// Puts a message, in a unit of work if given.
     ///
     /// # Errors
@@ -198,11 +188,7 @@ impl Queue<'_> {
             brief: false,
             ..put
         };
-        let read = |response| match response {
-            Response::Put(put) => Some(put),
-            _ => None,
-        };
-        self.session.ask(Call::Put(put), read).await
+        self.session.ask(Call::Put(put), expecting!(Put)).await
     }
 
     /// Gets a message; `None` if there is none within the wait (2033). The queue in `get` does not count, nor does the handle.
@@ -331,10 +317,7 @@ impl Queue<'_> {
             handle: self.handle,
             option: option.into(),
         };
-        let read = |response| match response {
-            Response::Done(done) => Some(ReasonCode::new(done.reason)),
-            _ => None,
-        };
-        self.session.ask(Call::Close(close), read).await
+        let done = self.session.ask(Call::Close(close), expecting!(Done));
+        Ok(ReasonCode::new(done.await?.reason))
     }
 }

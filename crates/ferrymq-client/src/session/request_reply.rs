@@ -8,13 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_proto::v1::attribute::Value;
 use ferrymq_proto::v1::{
-    CloseOption, Conversion, GetCall, GetRequest, InputUse, InquireAnswer, Message,
-    MessageDescriptor, OpenCall, Persistence, Property, PutRequest, PutResponse,
+    CloseOption, InputUse, InquireAnswer, Message, MessageDescriptor, OpenCall, Persistence,
+    Property, PutRequest, PutResponse,
 };
-use ferrymq_types::{AMQP_PROPERTY, MessageType, ReasonCode, ReportOptions};
-
-use super::{Queue, Session};
-use crate::ClientError;
+use ferrymq_types::{AMQP_PROPERTY, MessageType, ReportOptions};
 
 /// `MQQDT_PERMANENT_DYNAMIC`.
 const PERMANENT_DYNAMIC: i64 = 2;
@@ -27,7 +24,7 @@ const EXPIRY_TENTHS_MAX: u32 = 999_999_999;
 /// Where replies come to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplyQueue {
-    /// A dynamic queue that is made from this model, and is gone with its [`Requester`].
+    /// A dynamic queue that is made from this model, and is gone with its [`RequestHandle`](crate::RequestHandle).
     Model {
         /// `ObjectName`: the model queue.
         model: String,
@@ -93,18 +90,12 @@ impl ReplyQueueType {
         }
     }
 
-    /// Turns a put into a request whose reply goes to `queue` at `queue_manager`.
-    pub(crate) fn request(
-        self,
-        mut put: PutRequest,
-        wait: Duration,
-        queue: &str,
-        queue_manager: &str,
-    ) -> PutRequest {
+    /// Turns a put into a request whose reply goes to `queue`. The queue manager that accepts it fills in its own name.
+    pub(crate) fn request(self, mut put: PutRequest, wait: Duration, queue: &str) -> PutRequest {
         let descriptor = descriptor_of(&mut put);
         descriptor.message_type = MessageType::REQUEST.get();
         descriptor.reply_to_queue = queue.to_owned();
-        descriptor.reply_to_queue_manager = queue_manager.to_owned();
+        descriptor.reply_to_queue_manager.clear();
         if descriptor.expiry.is_none() {
             descriptor.expiry = expiry_of(wait);
             descriptor.report |= ReportOptions::NONE.with_pass_discard_and_expiry().bits();
@@ -120,16 +111,6 @@ impl ReplyQueueType {
     }
 }
 
-/// Asks, and waits for replies. See [`Session::requester`].
-#[derive(Debug)]
-pub struct Requester<'a> {
-    session: &'a Session,
-    replies: Queue<'a>,
-    queue_type: ReplyQueueType,
-    /// How replies are converted; `None` is not at all, which is the default.
-    pub convert: Option<Conversion>,
-}
-
 /// A reply, and what was answered to the request that it belongs to.
 #[derive(Debug, Clone)]
 pub struct Reply {
@@ -137,81 +118,6 @@ pub struct Reply {
     pub request: PutResponse,
     /// `None` if none came within the wait.
     pub message: Option<Message>,
-}
-
-impl Session {
-    /// Opens the queue for replies.
-    ///
-    /// # Errors
-    /// As [`Session::open`].
-    pub async fn requester(&self, reply_queue: ReplyQueue) -> Result<Requester<'_>, ClientError> {
-        let replies = self.open(reply_queue.open_call()).await?;
-        let queue_type = ReplyQueueType::of(replies.inquire(&["DefinitionType"]).await?);
-        Ok(Requester {
-            session: self,
-            replies,
-            queue_type,
-            convert: None,
-        })
-    }
-}
-
-impl Requester<'_> {
-    /// `ReplyToQ` of what is asked.
-    #[must_use]
-    pub fn reply_queue(&self) -> &str {
-        &self.replies.resolved_queue
-    }
-
-    /// Puts a request, at once and in no unit of work, and waits for its reply: the next message whose `CorrelId` is the `MsgId`
-    /// of the request or, if its report options have `MQRO_PASS_CORREL_ID`, its `CorrelId`, which is generated then if there is
-    /// none.
-    ///
-    /// What the descriptor leaves open is filled in: with no expiry, request and reply expire when nobody waits for them any
-    /// more; with no persistence, and a temporary dynamic queue for replies, the request is not persistent, since its reply
-    /// cannot be.
-    ///
-    /// # Errors
-    /// As [`Session::put`] and [`Queue::get`].
-    pub async fn request(&self, put: PutRequest, wait: Duration) -> Result<Reply, ClientError> {
-        let put = self.queue_type.request(
-            put,
-            wait,
-            &self.replies.resolved_queue,
-            &self.replies.resolved_queue_manager,
-        );
-        let passes_correlation_id = passes_correlation_id(&put);
-        let asked = self.session.put(put, None).await?;
-        let correlation_id = if passes_correlation_id {
-            asked.correlation_id.clone()
-        } else {
-            asked.message_id.clone()
-        };
-        let get = GetCall {
-            get: Some(GetRequest {
-                wait_ms: u32::try_from(wait.as_millis()).unwrap_or(u32::MAX),
-                correlation_id,
-                convert: self.convert,
-                ..GetRequest::default()
-            }),
-            ..GetCall::default()
-        };
-        let got = self.replies.get(get).await?;
-        Ok(Reply {
-            request: asked,
-            message: got.map(|got| got.message),
-        })
-    }
-
-    /// Closes the queue for replies; a dynamic one is gone then, with replies that came too late.
-    ///
-    /// # Errors
-    /// What ends the session.
-    pub async fn close(self) -> Result<ReasonCode, ClientError> {
-        self.replies
-            .close_with(self.queue_type.close_option())
-            .await
-    }
 }
 
 /// The descriptor of a put, which is made if there is none.

@@ -1,10 +1,9 @@
 //! Subscriptions. Publications are put: to an open topic, or by [`crate::wire::PutRequest`] with a topic in it.
 
-use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{CloseCall, CloseOption, RequestPublicationsCall, SubscribeCall};
 
-use super::{Queue, Session, done};
+use super::{Queue, Session, done, expecting};
 use crate::ClientError;
 
 /// A subscription that this session has open. One that is not durable ends with it.
@@ -31,11 +30,8 @@ impl Session {
     /// 2425 for what is no topic string, 2428, 2429 and 2432 for a subscription that is not there, in use, or another; 2436 and 2503
     /// where the topic does not allow it; 2526; what ends the session.
     pub async fn subscribe(&self, wanted: SubscribeCall) -> Result<Subscription<'_>, ClientError> {
-        let read = |response| match response {
-            Response::Subscribe(answer) => Some(answer),
-            _ => None,
-        };
-        let subscribed = self.ask(Call::Subscribe(wanted), read).await?;
+        let subscribing = self.ask(Call::Subscribe(wanted), expecting!(Subscribe));
+        let subscribed = subscribing.await?;
         let messages = (subscribed.queue_handle != 0)
             .then(|| Queue::of(self, subscribed.queue_handle, &subscribed.queue));
         Ok(Subscription {
@@ -58,11 +54,8 @@ impl Subscription<'_> {
     pub async fn request_publications(&self) -> Result<u32, ClientError> {
         let handle = self.handle;
         let request = Call::RequestPublications(RequestPublicationsCall { handle });
-        let read = |response| match response {
-            Response::Publications(answer) => Some(answer.publications),
-            _ => None,
-        };
-        self.session.ask(request, read).await
+        let answer = self.session.ask(request, expecting!(Publications)).await?;
+        Ok(answer.publications)
     }
 
     /// Closes the subscription: one that is durable is kept, with what comes to its queue.

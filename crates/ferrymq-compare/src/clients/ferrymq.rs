@@ -3,18 +3,16 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use ferrymq_launcher::retry;
 use ferrymq_proto::admin_v1::RunMqscRequest;
 use ferrymq_proto::admin_v1::admin_client::AdminClient;
-use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_proto::v1::session_answer::Answer;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{self, SessionCall, SessionRequest, SessionResponse};
 use tokio_rustls::TlsConnector;
-use tonic::metadata::MetadataValue;
 
 use super::grpc::{self, BATCH_MAX, Stream};
 use super::{Broker, Consumer, POLL, Producer, Queue, Transactions};
-use crate::system::retry;
 use crate::{PATIENCE, Result};
 
 /// A request is full at this size, as in the client library.
@@ -76,7 +74,7 @@ impl FerryMq {
     }
 
     /// Repeats the command while it fails: a node may still be starting, and a queue is in use until the node has seen its clients go.
-    pub(crate) fn mqsc(&self, command: &str) -> Result<()> {
+    fn mqsc(&self, command: &str) -> Result<()> {
         if self.is_floor {
             return Ok(());
         }
@@ -98,17 +96,8 @@ impl FerryMq {
 
     fn session(&self, batch_max: usize) -> Result<Session> {
         let tls = self.replicated.as_ref().map(|c| &c.application);
-        let stream = Stream::open(self.port, tls, async |channel, requests| {
-            let mut request = tonic::Request::new(requests);
-            if tls.is_some() {
-                let metadata = request.metadata_mut();
-                metadata.insert("ferrymq-queue-manager", MetadataValue::from_static("QM1"));
-                metadata.insert("ferrymq-channel", MetadataValue::from_static("APP.SVRCONN"));
-            }
-            MessagingClient::new(channel).session(request).await
-        })?;
         Ok(Session {
-            stream,
+            stream: Stream::open(self.port, tls)?,
             last_id: 0,
             calls: Vec::new(),
             bytes: 0,
@@ -208,7 +197,7 @@ fn count_answers(
 }
 
 struct Session {
-    stream: Stream<SessionRequest, SessionResponse>,
+    stream: Stream,
     last_id: u64,
     /// The calls of the next request, and the size of their bodies.
     calls: Vec<SessionCall>,

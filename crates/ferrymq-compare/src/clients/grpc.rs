@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrymq_proto::v1::messaging_client::MessagingClient;
+use ferrymq_proto::v1::{SessionRequest, SessionResponse};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
@@ -15,8 +17,8 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint, Uri};
-use tonic::{Response, Status, Streaming};
 
 use crate::{PATIENCE, Result};
 
@@ -32,6 +34,7 @@ pub(super) fn tls(directory: &Path, user: &str) -> Result<TlsConnector> {
     roots.add(CertificateDer::from_pem_file(directory.join("ca.crt"))?)?;
     let certificate = CertificateDer::from_pem_file(directory.join(format!("{user}.crt")))?;
     let key = PrivateKeyDer::from_pem_file(directory.join(format!("{user}.key")))?;
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let mut config = ClientConfig::builder_with_provider(crypto::ring::default_provider().into())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
@@ -68,34 +71,34 @@ pub(super) fn connect(port: u16, tls: Option<&TlsConnector>) -> Result<(Runtime,
     Ok((runtime, channel))
 }
 
-pub(super) struct Stream<Up, Down> {
-    requests: UnboundedSender<Up>,
-    answers: Streaming<Down>,
+/// A session of `ferrymq.v1.Messaging`.
+pub(super) struct Stream {
+    requests: UnboundedSender<SessionRequest>,
+    answers: Streaming<SessionResponse>,
     runtime: Runtime,
 }
 
-impl<Up, Down> Stream<Up, Down> {
-    /// Connects, and starts the call that `call` makes.
-    pub(super) fn open(
-        port: u16,
-        tls: Option<&TlsConnector>,
-        call: impl AsyncFnOnce(
-            Channel,
-            UnboundedReceiverStream<Up>,
-        ) -> std::result::Result<Response<Streaming<Down>>, Status>,
-    ) -> Result<Self> {
+impl Stream {
+    /// With TLS, it connects as an application of QM1 in a cluster of `ferrymq init`.
+    pub(super) fn open(port: u16, tls: Option<&TlsConnector>) -> Result<Self> {
         let (runtime, channel) = connect(port, tls)?;
         let (requests, receiver) = unbounded_channel();
-        let answers = (runtime.block_on(call(channel, receiver.into()))?).into_inner();
+        let mut request = tonic::Request::new(UnboundedReceiverStream::new(receiver));
+        if tls.is_some() {
+            let metadata = request.metadata_mut();
+            metadata.insert("ferrymq-queue-manager", "QM1".parse()?);
+            metadata.insert("ferrymq-channel", "APP.SVRCONN".parse()?);
+        }
+        let answers = runtime.block_on(MessagingClient::new(channel).session(request))?;
         Ok(Self {
             requests,
-            answers,
+            answers: answers.into_inner(),
             runtime,
         })
     }
 
     /// Queues a request until the caller next waits.
-    pub(super) fn send(&self, request: Up) -> Result<()> {
+    pub(super) fn send(&self, request: SessionRequest) -> Result<()> {
         Ok((self.requests.send(request)).map_err(|_| "the server ended the stream")?)
     }
 
@@ -110,7 +113,7 @@ impl<Up, Down> Stream<Up, Down> {
     }
 
     /// The next answer, or `None` if none comes within `wait`. With zero it takes only an answer that has been read already.
-    fn next(&mut self, wait: Duration) -> Result<Option<Down>> {
+    fn next(&mut self, wait: Duration) -> Result<Option<SessionResponse>> {
         let answer = self.runtime.block_on(async {
             if wait.is_zero() {
                 tokio::select! {
@@ -132,7 +135,7 @@ impl<Up, Down> Stream<Up, Down> {
     pub(super) fn poll(
         &mut self,
         wait: Duration,
-        mut count: impl FnMut(Down) -> Result<usize>,
+        mut count: impl FnMut(SessionResponse) -> Result<usize>,
     ) -> Result<usize> {
         let mut sum = 0;
         while let Some(answer) = self.next(if sum == 0 { wait } else { Duration::ZERO })? {
@@ -142,7 +145,10 @@ impl<Up, Down> Stream<Up, Down> {
     }
 
     /// As [`Self::poll`], but fails if nothing is counted within [`PATIENCE`].
-    pub(super) fn wait(&mut self, count: impl FnMut(Down) -> Result<usize>) -> Result<usize> {
+    pub(super) fn wait(
+        &mut self,
+        count: impl FnMut(SessionResponse) -> Result<usize>,
+    ) -> Result<usize> {
         match self.poll(PATIENCE, count)? {
             0 => Err(format!("the server did not answer within {} s", PATIENCE.as_secs()).into()),
             sum => Ok(sum),

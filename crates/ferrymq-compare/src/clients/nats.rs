@@ -3,11 +3,11 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use ferrymq_launcher::retry;
 use serde_json::{Value, json};
 
 use super::wire::{Parsed, Protocol, Wire, decimal, refused, split_body, split_line};
 use super::{Broker, Consumer, Producer, Queue};
-use crate::system::retry;
 use crate::{PATIENCE, Result};
 
 /// A cluster without a leader does not answer at all.

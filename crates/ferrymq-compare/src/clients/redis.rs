@@ -101,7 +101,7 @@ impl Broker for Redis {
             call(&mut wire, &[b"DEL", queue.name.as_bytes()])?;
         }
         // Automatic rewrites are off, so that none falls into a run. This one fails while the previous one is running.
-        crate::system::retry(PATIENCE, || {
+        ferrymq_launcher::retry(PATIENCE, || {
             call(&mut Wire::connect(self.port)?, &[b"BGREWRITEAOF"])
         })?;
         // Redis notices the end of the rewrite within 100 ms, and then deletes the old file.

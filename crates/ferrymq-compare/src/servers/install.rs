@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ferrymq_launcher::run;
+use ferrymq_launcher::stdout;
 
 use super::Site;
 use crate::Result;
@@ -41,7 +41,7 @@ fn package(name: Name) -> Option<(Source, &'static str)> {
 }
 
 fn works(program: &str, argument: &str) -> bool {
-    run(Command::new(program).arg(argument), "").is_ok()
+    stdout(Command::new(program).arg(argument)).is_ok()
 }
 
 impl Site {
@@ -116,13 +116,13 @@ impl Source {
                 let conda = (programs.find(|program| works(program, "--version")))
                     .ok_or("none of micromamba, mamba and conda is on PATH")?;
                 let create = ["create", "-qy", "-c", "conda-forge", package, "-p"];
-                run(Command::new(conda).args(create).arg(root), "")?;
+                stdout(Command::new(conda).args(create).arg(root))?;
             }
             Self::PyPi => {
-                run(Command::new("python3").args(["-m", "venv"]).arg(root), "")
+                stdout(Command::new("python3").args(["-m", "venv"]).arg(root))
                     .map_err(|error| format!("needs Python 3 with venv: {error}"))?;
                 let pip = root.join("bin/pip");
-                run(Command::new(pip).args(["install", "-q", package]), "")?;
+                stdout(Command::new(pip).args(["install", "-q", package]))?;
             }
             Self::Maven(goal) => {
                 if !works("mvn", "--version") || !works("javac", "-version") {
@@ -135,14 +135,11 @@ impl Source {
                 fs::write(root.join("pom.xml"), POM)?;
                 let output = format!("-DoutputDirectory={}", root.display());
                 let mut maven = Command::new("mvn");
-                run(
-                    maven.current_dir(root).args(["-B", "-q", goal, &output]),
-                    "",
-                )?;
+                stdout(maven.current_dir(root).args(["-B", "-q", goal, &output]))?;
             }
             Self::Debian => {
                 let mut unpack = Command::new("sh");
-                run(unpack.args(["-ec", UNPACK]).arg(root).arg(package), "").map_err(|error| {
+                stdout(unpack.args(["-ec", UNPACK]).arg(root).arg(package)).map_err(|error| {
                     format!("needs Debian or Ubuntu with current package lists (apt-get update): {error}")
                 })?;
             }

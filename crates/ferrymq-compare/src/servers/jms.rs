@@ -4,14 +4,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use ferrymq_launcher::{PATIENCE, Process, run};
+use ferrymq_launcher::{PATIENCE, Process, free_port, retry, stdout};
 
-use super::site::free_port;
+use super::site::start;
 use super::{Site, ferrymq, rabbitmq};
 use crate::Result;
 use crate::clients::Queue;
 use crate::plan::Name;
-use crate::system::retry;
 
 const PROGRAM: &str = include_str!("../../../../tests/amqp-clients/jms/src/Benchmark.java");
 
@@ -67,22 +66,23 @@ fn artemis(site: &Site) -> Result<(u16, Vec<Process>)> {
          --no-web --no-amqp-acceptor --no-hornetq-acceptor --no-mqtt-acceptor --no-stomp-acceptor"
     );
     let mut create = launcher.command([site.installation(Name::Artemis).join("bin/artemis")]);
-    run(create.args(arguments.split(' ')), "")?;
-    let path = launcher.directory().join("broker/etc/broker.xml");
-    let config = fs::read_to_string(&path)?;
+    stdout(create.args(arguments.split(' ')))?;
+    let path = "broker/etc/broker.xml";
+    let config = launcher.read(path)?;
     // On a disk that is over 90 % full, Artemis would block its producers for ever.
     let config = config.replace("<max-disk-usage>90<", "<max-disk-usage>-1<");
-    fs::write(&path, &config)?;
+    launcher.write(path, &config)?;
     if !config.contains("<journal-type>ASYNCIO") {
         println!("Artemis uses its NIO journal. Install libaio to measure its default journal.");
     }
     let mut command = launcher.command(["broker/bin/artemis", "run"]);
     command.env("JAVA_ARGS_APPEND", "-Djava.net.preferIPv4Stack=true");
-    let process = site.group().start(&launcher, &mut command, port)?;
+    let process = start(&launcher, &mut command, port)?;
     // It listens before it is active.
     retry(PATIENCE, || {
-        let log = fs::read_to_string(launcher.directory().join("broker/log/artemis.log"))?;
-        Ok(log.find("AMQ221007").ok_or("it did not become active")?)
+        let log = launcher.read("broker/log/artemis.log")?;
+        log.find("AMQ221007")
+            .ok_or("it did not become active".to_owned())
     })?;
     Ok((port, vec![process]))
 }

@@ -13,7 +13,7 @@ use crate::Result;
 use crate::clients::Broker;
 use crate::plan::{Name, Part};
 
-pub(crate) use ferrymq::Node;
+pub(crate) use ferrymq::client;
 pub(crate) use jms::JmsServer;
 pub(crate) use site::Site;
 
@@ -39,7 +39,7 @@ impl Server {
             (Name::Redis, _) => others::redis(site),
             (Name::ActiveMq, _) => others::activemq(site),
             (Name::Nats, _) => others::nats(site),
-            (Name::Floor, _) => others::floor(site),
+            (Name::Floor, _) => ferrymq::floor(site),
             (Name::Artemis, _) => Err("it has only JMS workloads".into()),
         }?;
         Ok(Self {

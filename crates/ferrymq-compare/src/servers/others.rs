@@ -1,11 +1,13 @@
-//! Redis, ActiveMQ, NATS and the floor. Each syncs a message before it confirms it.
+//! Redis, ActiveMQ and NATS. Each syncs a message before it confirms it.
 
 use std::path::Path;
 
-use super::site::{free_port, wait_for_listener};
+use ferrymq_launcher::free_port;
+
+use super::site::{spawn, start, wait_for_listener};
 use super::{Site, Started};
 use crate::Result;
-use crate::clients::{ActiveMq, FerryMq, Nats, Redis};
+use crate::clients::{ActiveMq, Nats, Redis};
 use crate::plan::Name;
 
 pub(super) fn redis(site: &Site) -> Result<Started> {
@@ -15,7 +17,7 @@ pub(super) fn redis(site: &Site) -> Result<Started> {
         "bind 127.0.0.1\nport {port}\nsave \"\"\nappendonly yes\nappendfsync always\nauto-aof-rewrite-percentage 0\n"
     );
     launcher.write("redis.conf", &config)?;
-    let process = (site.group()).start(&launcher, &mut launcher.command(["redis.conf"]), port)?;
+    let process = start(&launcher, &mut launcher.command(["redis.conf"]), port)?;
     Ok((Box::new(Redis { port }), vec![process]))
 }
 
@@ -37,7 +39,7 @@ pub(super) fn activemq(site: &Site) -> Result<Started> {
     ]);
     command.arg(home.join("bin/activemq.jar"));
     command.args(["start", "xbean:file:activemq.xml"]);
-    let process = site.group().start(&launcher, &mut command, port)?;
+    let process = start(&launcher, &mut command, port)?;
     Ok((Box::new(ActiveMq { port }), vec![process]))
 }
 
@@ -56,19 +58,10 @@ pub(super) fn nats(site: &Site) -> Result<Started> {
         );
         let file = format!("n{port}.conf");
         launcher.write(&file, &config)?;
-        processes.push((site.group()).spawn(&launcher, &mut launcher.command(["-c", &file]))?);
+        processes.push(spawn(&launcher, &mut launcher.command(["-c", &file]))?);
     }
-    for (process, port) in processes.iter().zip(ports) {
+    for (process, port) in processes.iter_mut().zip(ports) {
         wait_for_listener(&launcher, process, port)?;
     }
     Ok((Box::new(Nats { ports }), processes))
-}
-
-/// The floor deletes no queue, so its backlogs are limited.
-pub(super) fn floor(site: &Site) -> Result<Started> {
-    let (launcher, port) = (site.ferrymq(Name::Floor)?, free_port()?);
-    let arguments = format!("bench floor --port {port} --file journal --backlog 16MiB");
-    let mut command = launcher.command(arguments.split(' '));
-    let process = site.group().start(&launcher, &mut command, port)?;
-    Ok((Box::new(FerryMq::floor(port)), vec![process]))
 }

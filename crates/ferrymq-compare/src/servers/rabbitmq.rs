@@ -4,13 +4,12 @@ use std::fmt::Write as _;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
-use ferrymq_launcher::{Launcher, Process};
+use ferrymq_launcher::{Launcher, Process, free_port, retry};
 
-use super::site::{free_port, wait_for_listener};
+use super::site::{spawn, start, wait_for_listener};
 use super::{Site, Started};
 use crate::clients::{Broker as _, Link, Queue, RabbitMq};
 use crate::plan::Name;
-use crate::system::retry;
 use crate::{PATIENCE, Result};
 
 /// These reach also the helper nodes that RabbitMQ starts.
@@ -35,7 +34,7 @@ impl<'a> Nodes<'a> {
             site,
             mapper_port: port,
             cookie: format!("{:X}", rand::random::<u128>()),
-            processes: vec![site.group().start(&launcher, &mut command, port)?],
+            processes: vec![start(&launcher, &mut command, port)?],
             starting: Vec::new(),
         })
     }
@@ -77,7 +76,7 @@ impl<'a> Nodes<'a> {
             .env("RABBITMQ_ENABLED_PLUGINS_FILE", file("enabled_plugins"))
             .env("RABBITMQ_MNESIA_BASE", file("data"))
             .env("RABBITMQ_LOG_BASE", file("log"));
-        (self.processes).push(self.site.group().spawn(&launcher, &mut command)?);
+        (self.processes).push(spawn(&launcher, &mut command)?);
         self.starting.push((launcher, number, port));
         Ok(RabbitMq { port })
     }
@@ -86,7 +85,7 @@ impl<'a> Nodes<'a> {
         self.starting
             .drain(..)
             .try_for_each(|(launcher, index, port)| {
-                wait_for_listener(&launcher, &self.processes[index], port)
+                wait_for_listener(&launcher, &mut self.processes[index], port)
             })
     }
 }

@@ -1,17 +1,16 @@
 //! The directory and the process group in which the servers run.
 
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use ferrymq_launcher::{Launcher, PATIENCE, Process};
+use ferrymq_launcher::{Launcher, PATIENCE, Process, retry};
 
 use crate::Result;
 use crate::plan::Name;
-use crate::system::{has_exited, listens, retry};
+use crate::system::listens;
 
 /// The name of a server's log in its directory, without the extension.
 const LOG: &str = "server";
@@ -69,14 +68,16 @@ impl Site {
 
     /// Deletes the servers' data, and their logs too if `with_logs`.
     pub(crate) fn tidy(&self, with_logs: bool) -> Result<()> {
-        for server in fs::read_dir(self.data()).into_iter().flatten() {
-            let server = server?.path();
-            let log = fs::read(server.join(LOG).with_extension("log"));
+        let list = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
+        for server in list(self.data()).map(|entry| entry.path()) {
+            let files = list(server.clone()).map(|entry| entry.path());
+            let logs = files.filter(|file| !with_logs && file.extension() == Some("log".as_ref()));
+            let logs = Vec::from_iter(logs.map(|log| (fs::read(&log), log)));
             // A killed server's children may still be writing.
-            retry(crate::PATIENCE, || Ok(fs::remove_dir_all(&server)?))?;
-            if let (Ok(log), false) = (log, with_logs) {
-                fs::create_dir(&server)?;
-                fs::write(server.join(LOG).with_extension("log"), log)?;
+            retry(crate::PATIENCE, || fs::remove_dir_all(&server))?;
+            for (text, log) in logs {
+                fs::create_dir_all(&server)?;
+                fs::write(log, text?)?;
             }
         }
         Ok(())
@@ -86,7 +87,7 @@ impl Site {
     pub(super) fn launcher(&self, name: Name, program: &Path) -> Result<Launcher> {
         let number = self.launchers.fetch_add(1, Ordering::Relaxed);
         let directory = self.data().join(format!("{}-{number}", name.title()));
-        Ok(Launcher::new(program, &directory)?)
+        Ok(Launcher::new(program, &directory)?.in_group_of(&self.watchdog))
     }
 
     /// Runs FerryMQ or the baseline in a new directory.
@@ -94,63 +95,33 @@ impl Site {
         let baseline = self.baseline.as_ref().filter(|_| name == Name::Baseline);
         self.launcher(name, baseline.unwrap_or(&self.binary))
     }
-
-    pub(super) fn group(&self) -> Group {
-        Group(self.watchdog.id().cast_signed())
-    }
 }
 
-/// The process group that the watchdog kills.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Group(i32);
+pub(super) fn spawn(launcher: &Launcher, command: &mut Command) -> Result<Process> {
+    Ok(launcher.start(LOG, command)?)
+}
 
-impl Group {
-    pub(super) fn spawn(self, launcher: &Launcher, command: &mut Command) -> Result<Process> {
-        Ok(launcher.start(LOG, command.process_group(self.0))?)
-    }
-
-    /// Spawns a server and waits until it listens.
-    pub(super) fn start(
-        self,
-        launcher: &Launcher,
-        command: &mut Command,
-        port: u16,
-    ) -> Result<Process> {
-        let process = self.spawn(launcher, command)?;
-        wait_for_listener(launcher, &process, port)?;
-        Ok(process)
-    }
+/// Spawns a server and waits until it listens.
+pub(super) fn start(launcher: &Launcher, command: &mut Command, port: u16) -> Result<Process> {
+    let mut process = spawn(launcher, command)?;
+    wait_for_listener(launcher, &mut process, port)?;
+    Ok(process)
 }
 
 /// Waits until this very process listens on the port, so that no client reaches a stranger who took it first.
-pub(super) fn wait_for_listener(launcher: &Launcher, process: &Process, port: u16) -> Result<()> {
-    let problem = retry(PATIENCE, || {
-        if has_exited(process.id())? {
-            Ok(Some("the server exited"))
-        } else if listens(process.id(), port)? {
-            Ok(None)
-        } else {
-            Err(format!("the server does not listen on port {port}").into())
-        }
-    });
-    let problem = match problem {
-        Ok(None) => return Ok(()),
-        Ok(Some(problem)) => problem.to_owned(),
-        Err(error) => error.to_string(),
+pub(super) fn wait_for_listener(
+    launcher: &Launcher,
+    process: &mut Process,
+    port: u16,
+) -> Result<()> {
+    let log = launcher.log(LOG);
+    let failed = |problem| -> Result<()> {
+        Err(format!("the server {problem}; see {}", log.display()).into())
     };
-    Err(format!("{problem}; see {}", launcher.log(LOG).display()).into())
-}
-
-/// A port above those of `ferrymq init --port 0`, and below those of outgoing connections, which could take it first.
-pub(super) fn free_port() -> Result<u16> {
-    const FIRST: u32 = 21_000;
-    const COUNT: u32 = 11_000;
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Comparisons in different directories start at different ports.
-    let start = std::process::id() % COUNT * 101;
-    (0..COUNT)
-        .map(|_| FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT)
-        .filter_map(|port| u16::try_from(port).ok())
-        .find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok())
-        .ok_or_else(|| format!("no port from {FIRST} to {} is free", FIRST + COUNT).into())
+    // The inner result ends the wait.
+    retry(PATIENCE, || match process.exited() {
+        Ok(status) => Ok(failed(format!("ended with {status}"))),
+        Err(_) if listens(process.id(), port)? => Ok(Ok(())),
+        Err(_) => failed(format!("does not listen on port {port}")).map(Ok),
+    })?
 }

@@ -389,8 +389,6 @@ fn dead_letters(rig: &mut Rig) {
         }
         .into(),
         request::UndoSources(None).into(),
-        request::FirstOfGroups(vec![(dlq, 0)]).into(),
-        request::SubscribersOfGroups(vec![(dlq, 0)]).into(),
         request::MessageState(dlq, got.sequence).into(),
         request::ReleaseFault(name("DEEP")).into(),
         request::TakeOverdue.into(),

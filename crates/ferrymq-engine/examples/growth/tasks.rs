@@ -1,4 +1,4 @@
-//! The periodic tasks of `ferrymq-qmgr`. The test finds the timers in its source, and fails on one that is not listed here.
+//! The periodic tasks of the server crates. The test finds the timers in their source, and fails on one that is not listed here.
 
 use crate::Table;
 use crate::rig::Dimension::{self, Connections, Consumers, Queues, Selectors, Subscriptions};
@@ -31,7 +31,7 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ),
     ("memory/mod::watch", &[], &[]),
     (
-        "moving::run",
+        "home_transfer::run",
         &[
             "Request::HomeUse",
             "Request::FlushPaused",
@@ -117,8 +117,8 @@ mod tests {
         amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::answer_first_declares amqp/wire::close amqp/wire::new
         application/session::ask autoconfig/runner::pause backup/freshness::catch_up_replica backup/mod::pace
         backup/participant::pin backup/prepared::keep channels/initiator/commands::wait_if_stopping channels/locator::until_active
-        channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
-        channels/saved_state::keep_current channels/saved_state::shut_down channels/sender_task::reached
+        channels/receiver_task::memory_poll
+        channels/saved_state::keep_current channels/saved_state::shut_down channels/waits::next_timer channels/waits::reached
         queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
         engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before
         engine_thread/unstored::write_batch events::over homes/claims::await_change host::catch_up host::pause
@@ -128,7 +128,7 @@ mod tests {
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
         replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in
         services/balancing::next_move services/discovery::locate services/dlq/failover::next services/dlq/pages::wait
-        services/messaging/session::read services/placement/create::wait_until services/placement/hand_over::hand_over
+        grpc/session::read services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled
         services/placement/survey::layout services/placement::pause services/replication::until_serving
         services/placement/temporary::check_backlogs sessions/evacuation::wait
@@ -143,6 +143,7 @@ mod tests {
             "time::interval",
             "next_beat(",
             "next_poll(",
+            ".wait_for(&mut",
             ".pause().await",
         ]) || (has(&["loop {", "  while "]) && has(&["timeout(", "timeout_at("]))
     }
@@ -175,7 +176,10 @@ mod tests {
     #[test]
     fn every_periodic_task_has_a_row() {
         let mut found = BTreeSet::new();
-        find_timers(Path::new("../ferrymq-qmgr/src"), "", &mut found);
+        for name in ["runtime", "cluster", "messaging", "admin", "node"] {
+            let sources = format!("../ferrymq-{name}/src");
+            find_timers(Path::new(&sources), "", &mut found);
+        }
         for listed in TASKS.iter().map(|it| it.0).chain(WAITS.split_whitespace()) {
             assert!(found.remove(listed), "{listed} has no timer any more");
         }

@@ -61,24 +61,9 @@ impl Xid {
 
 impl fmt::Display for Xid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.format)?;
-        for part in [&self.global, &self.branch] {
-            f.write_str(":")?;
-            part.iter().try_for_each(|byte| write!(f, "{byte:02x}"))?;
-        }
-        Ok(())
+        let (global, branch) = (hex::encode(&self.global), hex::encode(&self.branch));
+        write!(f, "{}:{global}:{branch}", self.format)
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else {
-        return None;
-    };
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    pairs
-        .iter()
-        .map(|&[high, low]| u8::try_from((digit(high)? << 4) | digit(low)?).ok())
-        .collect()
 }
 
 impl FromStr for Xid {
@@ -88,7 +73,8 @@ impl FromStr for Xid {
         let parse = || {
             let (format, rest) = text.split_once(':')?;
             let (global, branch) = rest.split_once(':')?;
-            Self::new(format.parse().ok()?, &from_hex(global)?, &from_hex(branch)?)
+            let (global, branch) = (hex::decode(global).ok()?, hex::decode(branch).ok()?);
+            Self::new(format.parse().ok()?, &global, &branch)
         };
         parse().ok_or("an Xid is FORMAT:GLOBAL:BRANCH, a number and two ids of at most 64 bytes in hexadecimal; `ferrymq xa list` shows them")
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ferrymq_deadletter::{Alert, DeadLetterAction};
-use ferrymq_objects::{Queue, Usage};
+use ferrymq_objects::Queue;
 use ferrymq_types::{
     AccountEntry, ChannelName, CorrelationId, Message, MessageId, ObjectId, ObjectName, Position,
     Priority, QueueName, ReasonCode, ReceiverRow, SenderRow, Sequence, Timestamp, WriteSet,
@@ -315,55 +315,6 @@ pub struct Browsed {
     pub examined: u64,
     /// As [`Got::presentation`].
     pub presentation: Presentation,
-}
-
-/// Statistics of a local queue.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QueueStatistics {
-    /// What it is for, the dead-letter queue of the queue manager included.
-    pub usage: Usage,
-    /// `MAXDEPTH`.
-    pub max_depth: u32,
-    /// `CURDEPTH`: committed and uncommitted messages.
-    pub depth: u64,
-    /// `UNCOM`: messages put or got in open units of work.
-    pub uncommitted: u64,
-    /// `IPPROCS`: waiting gets and sending channels.
-    pub input_handles: u32,
-    /// `OPPROCS`: units of work and channels that put.
-    pub output_handles: u32,
-    /// When the oldest message that is available was put.
-    pub oldest: Option<Timestamp>,
-    /// `LGETDATE`, `LGETTIME` of this run.
-    pub last_get: Option<Timestamp>,
-    /// `LPUTDATE`, `LPUTTIME` of this run.
-    pub last_put: Option<Timestamp>,
-    /// Messages that came here in this run, and that were got, those included that were backed out.
-    pub puts: u64,
-    /// See `puts`.
-    pub gets: u64,
-    /// Messages that failed and wait until they are delivered again.
-    pub delayed: u64,
-    /// Messages that are to leave and that no queue takes.
-    pub held: u64,
-    /// Dead messages, those of them that no service and no operator sees to, and when the first one died.
-    pub dead: u64,
-    /// See `dead`.
-    pub unattended: u64,
-    /// See `dead`.
-    pub oldest_death: Option<Timestamp>,
-    /// Dead messages that came here in this run, and that left.
-    pub died: u64,
-    /// See `died`.
-    pub revived: u64,
-    /// Messages of this run that stay here since they would go in circles, and how often another queue did not take what failed here.
-    pub loops: u64,
-    /// See `loops`.
-    pub refusals: u64,
-    /// A message stopped it: nobody gets anything from it.
-    pub faulted: bool,
-    /// `TRIGTYPE(DEPTH)` switched the trigger off that the definition switches on.
-    pub trigger_used: bool,
 }
 
 /// A message for a channel.

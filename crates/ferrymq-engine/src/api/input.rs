@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrymq_objects::status::ConnectionId;
 use ferrymq_objects::{Binding, QueueManager};
 use ferrymq_types::{
     ChannelName, Message, MessageDescriptor, MessageRow, ObjectId, PcfMessage, Persistence,
@@ -15,11 +16,6 @@ use super::topics::TopicName;
 /// A request, numbered by the caller; its [`crate::Effect::Reply`] carries the number. Never used twice in one run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
-
-/// A connection: an application's session, or one end of a channel. Units of work belong to one; when it is gone they are
-/// backed out (invariant A5). Never used twice in one run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ConnectionId(pub u64);
 
 /// A queue that a connection has open. Never used twice in one run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

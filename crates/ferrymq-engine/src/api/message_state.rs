@@ -2,8 +2,7 @@
 
 use ferrymq_types::{MessageDescriptor, Timestamp};
 
-use super::operation::intervention_of;
-use super::undo_state::state_before_removal;
+use super::operation::{intervention_of, state_before_removal};
 
 /// What the queue knows about a message beyond its descriptor.
 #[derive(Debug, Clone)]
@@ -60,6 +59,16 @@ impl State {
             Self::Available | Self::Damaged | Self::Delayed | Self::Poison => false,
         }
     }
+
+    /// Whether operators, rules and jobs may move the message: nobody has it in hand, and it can be read.
+    pub(crate) const fn is_free(self) -> bool {
+        matches!(self, Self::Available | Self::Delayed | Self::Poison)
+    }
+
+    /// Whether it belongs to `UNCOM`.
+    pub(crate) const fn is_uncommitted(self) -> bool {
+        matches!(self, Self::Uncommitted | Self::Locked)
+    }
 }
 
 /// What may be done with a message.
@@ -83,20 +92,4 @@ pub(crate) enum State {
     Delayed,
     /// It is to leave and no queue takes it (invariant B3).
     Poison,
-}
-
-impl State {
-    /// Whether it belongs to `UNCOM`.
-    pub(crate) const fn is_uncommitted(self) -> bool {
-        match self {
-            Self::Uncommitted | Self::Locked => true,
-            Self::Available
-            | Self::Fetching
-            | Self::Channel
-            | Self::Damaged
-            | Self::Browsed
-            | Self::Delayed
-            | Self::Poison => false,
-        }
-    }
 }

@@ -21,7 +21,6 @@ mod statistics;
 mod step;
 mod survey;
 mod topics;
-pub(crate) mod undo_state;
 
 pub(crate) use back_out_cause::AttributedCause;
 pub use back_out_cause::BackOutCause;
@@ -31,20 +30,23 @@ pub(crate) use class::Class;
 pub use cluster_topics::SubscriptionExport;
 pub use effect::{
     Browsed, Cursor, DumpItem, Effect, Event, Failure, Got, Inquired, MovedPage, Opened, PutDone,
-    QueueStatistics, ReceiverState, Ruling, SenderState, Transmission,
+    ReceiverState, Ruling, SenderState, Transmission,
+};
+pub use ferrymq_objects::status::{
+    ConnectionId, PublisherStatus, QueueStatistics, SubscriptionStatus, TopicStatus,
 };
 pub use homes::HomeUse;
 pub use input::{
-    ChannelHealth, CloseOption, Closing, ConnectionId, Context, ContextUse, FailedCalls, FetchId,
-    Fetched, HandleId, Input, InputUse, Object, ObjectName, OpenOptions, Put, PutAdmission,
-    PutOptions, RequestId, Resolution, SenderClaim, Settlement,
+    ChannelHealth, CloseOption, Closing, Context, ContextUse, FailedCalls, FetchId, Fetched,
+    HandleId, Input, InputUse, Object, ObjectName, OpenOptions, Put, PutAdmission, PutOptions,
+    RequestId, Resolution, SenderClaim, Settlement,
 };
 pub use listing::{Availability, Listed, Listing, StateCounts};
 pub use message_state::MessageState;
 pub(crate) use message_state::State;
 pub use moves::{Edited, FALLBACK_QUEUE, JobControl, Move, MoveFilter, MoveTo, REMOVED_QUEUE};
 pub use operation::{EditSummary, Logged, Operation};
-pub(crate) use operation::{increment, intervention_of};
+pub(crate) use operation::{increment, intervention_of, is_removed, state_before_removal};
 pub use presence::{Backlogs, ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 pub(crate) use reading::envelope_bytes;
 pub use reading::{
@@ -60,7 +62,4 @@ pub use statistics::{
 pub(crate) use step::{Answer, Step};
 pub use survey::{Consequence, RuleHits, Survey};
 pub(crate) use survey::{Proposal, Rule};
-pub use topics::{
-    JmsSubscription, PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName,
-    TopicStatus,
-};
+pub use topics::{JmsSubscription, Subscribe, Subscribed, TopicName};

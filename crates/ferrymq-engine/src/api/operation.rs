@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_types::{Intervention, MessageDescriptor, ObjectId, ReasonCode, Sequence};
+use ferrymq_types::{Intervention, MessageDescriptor, ObjectId, ReasonCode, Sequence, UndoState};
 
 use super::survey::Survey;
 
@@ -29,11 +29,13 @@ pub struct Operation {
     pub log_number: Option<u64>,
     /// For an edit: what it changes.
     pub edit: EditSummary,
-    targets: BTreeMap<String, u64>,
-    /// The targets that lead to topics.
-    published: BTreeSet<String>,
+    /// Messages moved so far, by target: `QUEUE` or `QUEUE@QMGR`.
+    pub targets: BTreeMap<String, u64>,
+    /// The targets that lead to topics. No undo takes a publication back.
+    pub published: BTreeSet<String>,
     refused_by: BTreeMap<ReasonCode, String>,
-    replaced: u64,
+    /// Matching originals of edited messages.
+    pub replaced: u64,
     /// The target of the message that is being planned.
     target: Option<String>,
     /// Messages that a dry run would have added to each queue.
@@ -63,28 +65,10 @@ pub struct EditSummary {
 }
 
 impl Operation {
-    /// Messages moved so far, by target: `QUEUE` or `QUEUE@QMGR`.
-    #[must_use]
-    pub const fn targets(&self) -> &BTreeMap<String, u64> {
-        &self.targets
-    }
-
-    /// Whether the messages for this target were published, which no undo takes back.
-    #[must_use]
-    pub fn has_published(&self, target: &str) -> bool {
-        self.published.contains(target)
-    }
-
     /// The target of the first message that was refused for `reason`; empty if it had none.
     #[must_use]
     pub fn refused_by(&self, reason: ReasonCode) -> &str {
         self.refused_by.get(&reason).map_or("", String::as_str)
-    }
-
-    /// Matching originals of edited messages.
-    #[must_use]
-    pub const fn replaced(&self) -> u64 {
-        self.replaced
     }
 
     /// Whether a message with this descriptor and failure cause matches.
@@ -112,10 +96,6 @@ impl Operation {
         }
     }
 
-    pub(crate) fn note_published(&mut self, target: String) {
-        self.published.insert(target);
-    }
-
     pub(crate) fn count_replaced(&mut self) {
         self.replaced = self.replaced.saturating_add(1);
     }
@@ -141,5 +121,16 @@ pub(crate) fn increment<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K) {
 
 /// What was last done to a message.
 pub(crate) fn intervention_of(descriptor: &MessageDescriptor) -> Option<&Intervention> {
-    descriptor.failure.as_ref()?.last_intervention()
+    descriptor.failure.as_ref()?.intervention.as_deref()
+}
+
+/// The state of a removed message before its removal.
+pub(crate) fn state_before_removal(descriptor: &MessageDescriptor) -> Option<&UndoState> {
+    descriptor.failure.as_ref()?.removed.as_ref()?;
+    intervention_of(descriptor)?.moved.as_ref()?.undo.as_deref()
+}
+
+/// Whether a message was removed, and can still be brought back.
+pub(crate) fn is_removed(descriptor: &MessageDescriptor) -> bool {
+    (descriptor.failure.as_ref()).is_some_and(|record| record.removed.is_some())
 }

@@ -202,6 +202,16 @@ pub enum BrowseStep {
     UnderCursor(HandleId),
 }
 
+impl BrowseStep {
+    /// The handle that it goes through.
+    pub(crate) const fn handle(&self) -> Option<HandleId> {
+        match self {
+            Self::First(_) | Self::After(..) => None,
+            Self::FirstOf(handle) | Self::Next(handle) | Self::UnderCursor(handle) => Some(*handle),
+        }
+    }
+}
+
 /// An upper bound of the bytes that a response needs beside the data of a message.
 pub(crate) fn envelope_bytes(descriptor: &MessageDescriptor) -> usize {
     const FIXED_FIELDS: usize = 768;

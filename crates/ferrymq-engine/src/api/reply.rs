@@ -9,7 +9,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{
     AccountEntry, ChannelName, JobRow, ObjectId, ObjectName, Persistence, QueueManagerName,
-    QueueName, ReasonCode, ReceiverRow, SenderRow, Sequence, Subscriber, Timestamp, UnitOfWorkId,
+    QueueName, ReasonCode, ReceiverRow, SenderRow, Subscriber, Timestamp, UnitOfWorkId,
     UnitOfWorkRow,
 };
 
@@ -130,10 +130,6 @@ pub enum Reply {
     StateCounts(StateCounts),
     /// A page of the groups of dead letters. Empty after the last.
     DeadGroups(Vec<DeadGroup>),
-    /// Positions of messages; zero for a group that is gone.
-    Positions(Vec<Sequence>),
-    /// `None` for a group that failed on an ordinary queue, or is gone.
-    Subscribers(Vec<Option<Arc<Subscriber>>>),
     /// Numbers for monitoring.
     DeadLetterStatistics(Box<DeadLetterStatistics>),
     /// The raised alerts.

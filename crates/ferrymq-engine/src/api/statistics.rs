@@ -1,9 +1,12 @@
 //! Counting dead letters, and the conservation check: messages in = out + on queues + accounted for.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ferrymq_deadletter::Alert;
-use ferrymq_types::{AccountReason, ObjectId, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{
+    AccountReason, ObjectId, QueueName, ReasonCode, Sequence, Subscriber, Timestamp,
+};
 
 /// Numbers for monitoring, since the queue manager started.
 #[derive(Debug, Clone)]
@@ -81,8 +84,12 @@ pub struct DeadGroup {
     pub queue: QueueName,
     /// Its place.
     pub place: DeadGroupPlace,
+    /// The position of its first message.
+    pub first: Sequence,
     /// The queue where they failed, and its queue manager; empty if they are of several.
     pub origin: (String, String),
+    /// The subscription that owns that queue.
+    pub subscriber: Option<Arc<Subscriber>>,
     /// Why; [`ReasonCode::NONE`] if that is empty.
     pub reason: ReasonCode,
     /// What their causes have in common; 0 if nothing is known of them, `None` if they are several: the queue has too many groups.

@@ -1,10 +1,10 @@
 //! What is asked about topics.
 
-use ferrymq_objects::{Attributes, KeptObject};
-use ferrymq_types::{CorrelationId, Timestamp};
+use ferrymq_objects::Attributes;
+use ferrymq_types::CorrelationId;
 
 use super::effect::Opened;
-use super::input::{ConnectionId, HandleId};
+use super::input::HandleId;
 
 /// What a topic is called: an object, a string, or both, of which the object's topic string comes first. `ObjectName`, `ObjectString`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -68,55 +68,4 @@ pub struct Subscribed {
     pub destination: String,
     /// Whether it was there already.
     pub resumed: bool,
-}
-
-/// A subscription, as `DISPLAY SUB` and `DISPLAY SBSTATUS` show it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SubscriptionStatus {
-    /// What it asks for; of an application's nobody else knows it.
-    pub definition: KeptObject,
-    /// `SUBTYPE(ADMIN)`: a command made it.
-    pub is_administrative: bool,
-    /// `DURABLE`.
-    pub is_durable: bool,
-    /// `SUBID`.
-    pub id: CorrelationId,
-    /// `TOPICSTR`: the whole.
-    pub topic: String,
-    /// `DEST`.
-    pub destination: String,
-    /// `ACTCONN`; of a shared subscription, the oldest connection that uses it.
-    pub connection: Option<ConnectionId>,
-    /// `NUMMSGS` since the queue manager started.
-    pub messages: u64,
-    /// `LMSGDATE`, `LMSGTIME`.
-    pub last_message: Option<Timestamp>,
-    /// `RESMDATE`, `RESMTIME`.
-    pub resumed: Option<Timestamp>,
-    /// `CRDATE`, `CRTIME`.
-    pub created: Timestamp,
-}
-
-/// A topic that an application has open.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PublisherStatus {
-    /// Its topic string.
-    pub topic: String,
-    /// `ACTCONN`.
-    pub connection: ConnectionId,
-    /// `NUMPUBS`.
-    pub publications: u64,
-    /// `LPUBDATE`, `LPUBTIME`.
-    pub last: Option<Timestamp>,
-}
-
-/// Who publishes and subscribes to what.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TopicStatus {
-    /// Subscriptions, by number.
-    pub subscriptions: Vec<SubscriptionStatus>,
-    /// Topics that are open.
-    pub publishers: Vec<PublisherStatus>,
-    /// Topics with a retained publication, in order.
-    pub retained: Vec<String>,
 }

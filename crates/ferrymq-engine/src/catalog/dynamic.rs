@@ -54,16 +54,9 @@ impl Catalog {
         self.set_queue(name, served);
     }
 
-    /// The definitions of the served queues among `transmitting`.
-    fn transmitting_definitions(&self) -> impl Iterator<Item = &LocalQueue> {
-        let all = self
-            .transmitting
-            .iter()
-            .filter_map(|id| Some(&self.dynamic.get(id)?.definition));
-        all.filter(|d| {
-            let served = self.qmgr.queues.get(&d.base.name);
-            served.is_some_and(|q| q.base().id == d.base.id)
-        })
+    /// Whether the name leads to this dynamic queue, and not to a definition that has taken it.
+    fn is_served(&self, name: &QueueName, id: ObjectId) -> bool {
+        (self.qmgr.queues.get(name)).is_some_and(|q| q.base().id == id)
     }
 
     /// The model queue that an open is of, if it is.
@@ -253,11 +246,7 @@ impl Catalog {
         if self.long_names.contains(name) {
             Arc::make_mut(&mut self.long_names).remove(name);
         }
-        let is_served = matches!(
-            self.qmgr.queues.get(name),
-            Some(Queue::Local(local)) if local.base.id == id
-        );
-        if is_served {
+        if self.is_served(name, id) {
             self.set_queue(name, None);
         }
         Some(dynamic.definition)
@@ -305,11 +294,7 @@ impl Catalog {
         if altered.usage == Usage::Transmission {
             self.transmitting.insert(id);
         }
-        let served = matches!(
-            self.qmgr.queues.get(&name),
-            Some(Queue::Local(local)) if local.base.id == id
-        );
-        if !served {
+        if !self.is_served(&name, id) {
             return Err(Failure::of(ReasonCode::OBJECT_CHANGED, &name));
         }
         self.set_queue(&name, Some(Queue::Local(altered.clone())));
@@ -323,8 +308,10 @@ impl Catalog {
             q.usage == Usage::Transmission
                 && ChannelName::new(&q.trigger_data).is_ok_and(|c| !senders.contains_key(&c))
         };
-        let found = self.transmitting_definitions().filter(is_ours);
-        found.map(|q| q.base.id).collect()
+        let all =
+            (self.transmitting.iter()).filter_map(|id| Some(&self.dynamic.get(id)?.definition));
+        let served = all.filter(|q| self.is_served(&q.base.name, q.base.id));
+        served.filter(is_ours).map(|q| q.base.id).collect()
     }
 
     pub(crate) fn dynamic(&self, id: ObjectId) -> Option<&Dynamic> {

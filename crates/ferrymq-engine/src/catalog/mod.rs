@@ -217,14 +217,8 @@ impl Catalog {
 
     pub(crate) fn transmission_queue(&self, name: &QueueName) -> Result<ObjectId, Failure> {
         match self.qmgr.queue(name) {
-            Some(Queue::Local(q)) => match q.usage {
-                Usage::Transmission => Ok(q.base.id),
-                Usage::Normal
-                | Usage::Backout
-                | Usage::DeadLetter
-                | Usage::Expiry
-                | Usage::Poison => Err(Failure::of(ReasonCode::XMIT_Q_USAGE_ERROR, name)),
-            },
+            Some(Queue::Local(q)) if q.usage == Usage::Transmission => Ok(q.base.id),
+            Some(Queue::Local(_)) => Err(Failure::of(ReasonCode::XMIT_Q_USAGE_ERROR, name)),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                 Err(Failure::of(ReasonCode::XMIT_Q_TYPE_ERROR, name))
             }
@@ -291,14 +285,24 @@ impl Catalog {
     }
 
     /// The local queue of this name.
-    pub(crate) fn local(&self, name: &QueueName) -> Result<ObjectId, ReasonCode> {
+    pub(crate) fn local_queue(&self, name: &QueueName) -> Result<&LocalQueue, ReasonCode> {
         match self.qmgr.queue(name) {
-            Some(Queue::Local(q)) => Ok(q.base.id),
+            Some(Queue::Local(q)) => Ok(q),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                 Err(ReasonCode::OBJECT_TYPE_ERROR)
             }
             None => Err(ReasonCode::UNKNOWN_OBJECT_NAME),
         }
+    }
+
+    /// The id of the local queue of this name.
+    pub(crate) fn local(&self, name: &QueueName) -> Result<ObjectId, ReasonCode> {
+        self.local_queue(name).map(|q| q.base.id)
+    }
+
+    /// `DEADQ`.
+    pub(crate) fn dead_letter_queue(&self) -> Option<&QueueName> {
+        self.qmgr.attributes.dead_letter_queue_name.as_ref()
     }
 
     pub(crate) fn is_temporary_queue(&self, name: &QueueName) -> bool {

@@ -1,6 +1,6 @@
 //! The owners of JMS temporary queues and subscription queues, and the rules for the names of temporary queues.
 
-use ferrymq_objects::{AmqpChannel, Channel};
+use ferrymq_objects::AmqpChannel;
 use ferrymq_types::{ObjectId, QueueManagerName, QueueName, ReasonCode, TemporaryName};
 
 use super::Catalog;
@@ -157,8 +157,10 @@ impl Catalog {
     fn is_jms_prefix(&self, prefix: &str) -> bool {
         let has_prefix = |channel: AmqpChannel<'_>| channel.temporary_prefix == prefix;
         has_prefix(AmqpChannel::default())
-            || self.qmgr.channels.values().any(|channel| {
-                matches!(channel, Channel::ServerConnection(it) if it.amqp().is_some_and(has_prefix))
-            })
+            || self
+                .qmgr
+                .channels
+                .values()
+                .any(|it| it.amqp().is_some_and(has_prefix))
     }
 }

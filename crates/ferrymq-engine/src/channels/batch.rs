@@ -2,24 +2,15 @@
 //! (rules U4 to U6).
 
 use ferrymq_types::{
-    BATCH_WINDOW_MAX, BatchInDoubt, ChannelName, ObjectId, QueueManagerId, QueueManagerName,
-    ReasonCode, SenderRow, Sequence, UnitOfWorkId,
+    BATCH_WINDOW_MAX, BatchInDoubt, ChannelName, ObjectId, ReasonCode, SenderRow, Sequence,
+    UnitOfWorkId,
 };
 
 use super::Channels;
+use crate::api::request::SettleSender;
 use crate::api::{Answer, ConnectionId, Failure, Reply, Step};
 use crate::journal::Journal;
 use crate::queues::Queues;
-
-/// What the partner says that it has.
-#[derive(Debug)]
-pub(crate) struct PartnerState {
-    pub(crate) generation: u64,
-    pub(crate) last_committed: u64,
-    pub(crate) last_batch: UnitOfWorkId,
-    pub(crate) partner: (QueueManagerName, QueueManagerId),
-    pub(crate) release: bool,
-}
 
 /// How many of the batches in doubt a partner has that committed this one last: none if it is the one that was confirmed last.
 pub(super) fn batches_up_to(row: &SenderRow, last_batch: UnitOfWorkId) -> Option<usize> {
@@ -82,7 +73,7 @@ impl Channels {
         &mut self,
         connection: ConnectionId,
         channel: &ChannelName,
-        s: &PartnerState,
+        s: &SettleSender,
     ) -> Result<usize, Failure> {
         let sender = self.own_sender(connection, channel)?;
         let row = &sender.row;
@@ -109,7 +100,7 @@ impl Channels {
         &mut self,
         connection: ConnectionId,
         channel: &ChannelName,
-        s: PartnerState,
+        s: SettleSender,
     ) -> Result<Settled, Failure> {
         let settled = self.check_settlement(connection, channel, &s)?;
         let sender = self.own_sender(connection, channel)?;

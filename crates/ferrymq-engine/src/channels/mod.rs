@@ -20,7 +20,7 @@ use crate::work::{BTreeMap, BTreeSet};
 use receiver::Receiver;
 use sender::Sender;
 
-pub(crate) use batch::{PartnerState, Settled};
+pub(crate) use batch::Settled;
 pub use generation::sender_row_at_start;
 
 #[derive(Debug, Default)]

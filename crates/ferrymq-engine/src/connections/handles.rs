@@ -31,7 +31,7 @@ pub(crate) struct Handle {
     /// It lost its exclusive input when a unit of work timed out, and takes it again at its next get.
     is_suspended: bool,
     /// Where the browse is.
-    cursor: Option<Cursor>,
+    pub(crate) cursor: Option<Cursor>,
     /// The message under the cursor that is locked by it.
     pub(crate) locked: Option<Sequence>,
     /// Where it is in groups, once it met one.
@@ -51,6 +51,16 @@ impl Handle {
     pub(crate) const fn name(&self) -> &ObjectName {
         &self.name
     }
+}
+
+/// What a call does through a handle.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Access {
+    Input,
+    Browse,
+    Output,
+    Inquire,
+    Set,
 }
 
 /// A message that the browse of a handle had locked.
@@ -137,6 +147,31 @@ impl Connections {
             .ok_or_else(|| ReasonCode::HOBJ_ERROR.into())
     }
 
+    /// A handle that is open for `access`. 2052 if its queue was deleted, also if another one has its name now.
+    pub(crate) fn handle_for(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+        access: Access,
+    ) -> Result<&Handle, Failure> {
+        let open = self.handle(connection, handle)?;
+        let (is_open, refusal) = match access {
+            Access::Input => (open.options.input.is_some(), ReasonCode::NOT_OPEN_FOR_INPUT),
+            Access::Browse => (open.options.browse, ReasonCode::NOT_OPEN_FOR_BROWSE),
+            Access::Output => (open.options.output, ReasonCode::NOT_OPEN_FOR_OUTPUT),
+            Access::Inquire => (open.options.inquire, ReasonCode::NOT_OPEN_FOR_INQUIRE),
+            Access::Set => (open.options.set, ReasonCode::NOT_OPEN_FOR_SET),
+        };
+        if !is_open {
+            return Err(Failure::of(refusal, &open.name.queue));
+        }
+        if open.queue.is_some_and(|id| queues.definition(id).is_none()) {
+            return Err(Failure::of(ReasonCode::Q_DELETED, &open.name.queue));
+        }
+        Ok(open)
+    }
+
     /// What a put through a handle goes to.
     pub(crate) fn handle_for_output(
         &self,
@@ -144,44 +179,8 @@ impl Connections {
         connection: ConnectionId,
         handle: HandleId,
     ) -> Result<ObjectName, Failure> {
-        let open = self.handle(connection, handle)?;
-        if !open.options.output {
-            let reason = ReasonCode::NOT_OPEN_FOR_OUTPUT;
-            return Err(Failure::of(reason, &open.name.queue));
-        }
-        check_same(queues, open)?;
+        let open = self.handle_for(queues, connection, handle, Access::Output)?;
         Ok(open.name.clone())
-    }
-
-    /// What is asked for its attributes through a handle.
-    pub(crate) fn handle_for_inquire(
-        &self,
-        queues: &Queues,
-        connection: ConnectionId,
-        handle: HandleId,
-    ) -> Result<&Handle, Failure> {
-        let open = self.handle(connection, handle)?;
-        if !open.options.inquire {
-            let reason = ReasonCode::NOT_OPEN_FOR_INQUIRE;
-            return Err(Failure::of(reason, &open.name.queue));
-        }
-        check_same(queues, open)?;
-        Ok(open)
-    }
-
-    /// What attributes are set of through a handle.
-    pub(crate) fn handle_for_set(
-        &self,
-        queues: &Queues,
-        connection: ConnectionId,
-        handle: HandleId,
-    ) -> Result<&Handle, Failure> {
-        let open = self.handle(connection, handle)?;
-        if !open.options.set {
-            return Err(Failure::of(ReasonCode::NOT_OPEN_FOR_SET, &open.name.queue));
-        }
-        check_same(queues, open)?;
-        Ok(open)
     }
 
     /// The handle through which a connection has exclusive input from a queue.
@@ -231,42 +230,6 @@ impl Connections {
         }
         (open.options.input, open.is_suspended) = (input, false);
         Ok(())
-    }
-
-    /// The queue that a get through a handle reads.
-    fn handle_for_input(
-        &self,
-        queues: &Queues,
-        connection: ConnectionId,
-        handle: HandleId,
-    ) -> Result<QueueName, Failure> {
-        let open = self.handle(connection, handle)?;
-        if open.options.input.is_none() {
-            return Err(Failure::of(
-                ReasonCode::NOT_OPEN_FOR_INPUT,
-                &open.name.queue,
-            ));
-        }
-        check_same(queues, open)?;
-        Ok(open.name.queue.clone())
-    }
-
-    /// The queue that a browse through a handle reads, and where its cursor is.
-    pub(crate) fn handle_for_browse(
-        &self,
-        queues: &Queues,
-        connection: ConnectionId,
-        handle: HandleId,
-    ) -> Result<(QueueName, Option<Cursor>), Failure> {
-        let open = self.handle(connection, handle)?;
-        if !open.options.browse {
-            return Err(Failure::of(
-                ReasonCode::NOT_OPEN_FOR_BROWSE,
-                &open.name.queue,
-            ));
-        }
-        check_same(queues, open)?;
-        Ok((open.name.queue.clone(), open.cursor))
     }
 
     /// A handle reads the queue that it was opened on: 2041 if its name leads to another one now.
@@ -453,14 +416,17 @@ impl Connections {
             Source::Handle(handle) => (*handle, false),
             Source::UnderCursor(handle) => (*handle, true),
         };
-        let name = self.handle_for_input(queues, connection, handle)?;
+        let open = self.handle_for(queues, connection, handle, Access::Input)?;
+        let name = open.name.queue.clone();
         let queue = queues.input_queue(catalog, &name)?;
         queues.check_gets(queue, &name)?;
         self.check_reads(connection, handle, queue)?;
         if !under_cursor {
             return Ok((name, queue, None));
         }
-        let (_, cursor) = self.handle_for_browse(queues, connection, handle)?;
+        let cursor = self
+            .handle_for(queues, connection, handle, Access::Browse)?
+            .cursor;
         let cursor = cursor.ok_or_else(|| Failure::of(ReasonCode::NO_MSG_UNDER_CURSOR, &name))?;
         Ok((name, queue, Some(cursor)))
     }
@@ -476,13 +442,7 @@ impl Connections {
         if marks == MarkOptions::default() {
             return Ok(());
         }
-        let under_cursor = match browse.step {
-            BrowseStep::UnderCursor(_) => true,
-            BrowseStep::First(_)
-            | BrowseStep::After(..)
-            | BrowseStep::FirstOf(_)
-            | BrowseStep::Next(_) => false,
-        };
+        let under_cursor = matches!(browse.step, BrowseStep::UnderCursor(_));
         let wrong = handle.is_none()
             || browse.lock
             || browse.logical_order
@@ -513,15 +473,5 @@ impl Connections {
 
     pub(crate) fn remove(&mut self, key: (ConnectionId, HandleId)) -> Option<Handle> {
         self.handles.remove(&key)
-    }
-}
-
-/// A queue that was deleted, and perhaps defined anew under its name, is not the one that was opened.
-fn check_same(queues: &Queues, open: &Handle) -> Result<(), Failure> {
-    match open.queue {
-        Some(id) if queues.get(id).is_none_or(|q| q.definition().is_none()) => {
-            Err(Failure::of(ReasonCode::Q_DELETED, &open.name.queue))
-        }
-        Some(_) | None => Ok(()),
     }
 }

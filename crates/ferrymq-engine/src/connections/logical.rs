@@ -92,13 +92,6 @@ impl BrowseMove {
     }
 }
 
-impl Place {
-    /// The message after it.
-    fn next(&self) -> MatchIds {
-        next_of(&self.member)
-    }
-}
-
 fn next_of(member: &Member) -> MatchIds {
     MatchIds {
         group_id: Some(member.group),
@@ -219,20 +212,6 @@ impl Grouping {
     pub(crate) fn rewind(&mut self) {
         self.browse = BrowseProgress::default();
     }
-
-    /// A unit of work that moved it has ended.
-    pub(crate) fn unit_ended(&mut self, unit: UnitOfWorkId, committed: bool) {
-        self.puts.ended(unit, committed);
-        self.gets.ended(unit, committed);
-    }
-}
-
-/// The handle of a source.
-const fn handle_of(source: &Source) -> Option<HandleId> {
-    match source {
-        Source::Queue(_) => None,
-        Source::Handle(handle) | Source::UnderCursor(handle) => Some(*handle),
-    }
 }
 
 impl Connections {
@@ -303,11 +282,8 @@ impl Connections {
         is_pending: impl FnOnce(RequestId) -> bool,
     ) -> Result<Wanted, ReasonCode> {
         check_number(&get.matching)?;
-        let handle = handle_of(&get.source);
-        let under_cursor = match get.source {
-            Source::Queue(_) | Source::Handle(_) => false,
-            Source::UnderCursor(_) => true,
-        };
+        let handle = get.source.handle();
+        let under_cursor = matches!(get.source, Source::UnderCursor(_));
         let kept = handle.and_then(|handle| self.grouping(connection, handle));
         let (progress, getting) = kept.map_or((Progress::default(), None), |grouping| {
             (grouping.gets, grouping.getting)
@@ -332,7 +308,7 @@ impl Connections {
         };
         progress.check_unit(get.syncpoint)?;
         let wanted = match progress.current {
-            Some(current) => Wanted::new(going_on(current.next(), asked)?),
+            Some(current) => Wanted::new(going_on(next_of(&current.member), asked)?),
             None => {
                 let mut wanted = Wanted::new(beginning(asked)?);
                 wanted.complete = get.all_messages_available;
@@ -362,7 +338,7 @@ impl Connections {
         get: &Get,
         entry: &Entry,
     ) -> Option<(GroupMove, ReasonCode)> {
-        let handle = handle_of(&get.source)?;
+        let handle = get.source.handle()?;
         if entry.group.is_none() && self.grouping(connection, handle).is_none() {
             return None;
         }
@@ -397,12 +373,8 @@ impl Connections {
         check_number(&browse.matching).map_err(refused)?;
         let waits = browse.wait_until.is_some();
         check_place(&browse.matching, waits, browse.logical_order).map_err(refused)?;
-        let (handle, next) = match browse.step {
-            BrowseStep::First(_) | BrowseStep::After(..) => (None, false),
-            BrowseStep::FirstOf(handle) => (Some(handle), false),
-            BrowseStep::Next(handle) => (Some(handle), true),
-            BrowseStep::UnderCursor(handle) => (Some(handle), false),
-        };
+        let handle = browse.step.handle();
+        let next = matches!(browse.step, BrowseStep::Next(_));
         let kept = handle
             .and_then(|handle| self.grouping(connection, handle))
             .map(|grouping| grouping.browse)
@@ -470,7 +442,8 @@ impl Connections {
         for handle in handles {
             let open = self.handles.get_mut(&(connection, *handle));
             if let Some(grouping) = open.and_then(|open| open.grouping.as_mut()) {
-                grouping.unit_ended(id, committed);
+                grouping.puts.ended(id, committed);
+                grouping.gets.ended(id, committed);
             }
         }
     }

@@ -18,7 +18,7 @@ use crate::work::{BTreeMap, BTreeSet};
 use handles::Handle;
 
 pub(crate) use context::{MessageContext, check_open};
-pub(crate) use handles::{Bound, BrowseLock};
+pub(crate) use handles::{Access, Bound, BrowseLock};
 pub(crate) use logical::{BrowseMove, GroupMove};
 pub(crate) use ownership::QueueUse;
 

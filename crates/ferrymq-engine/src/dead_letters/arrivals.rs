@@ -136,7 +136,7 @@ impl DeadLetters {
         let Some(dead) = message.dead_letter().filter(|_| is_new) else {
             return;
         };
-        if record.is_some_and(|record| record.last_intervention().is_some()) {
+        if record.is_some_and(|record| record.intervention.is_some()) {
             // An import has an entry of its own.
             return;
         }

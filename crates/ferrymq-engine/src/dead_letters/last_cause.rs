@@ -39,11 +39,8 @@ impl DeadLetters {
         connection: ConnectionId,
     ) {
         if cause.is_from_application {
-            let failed = Failed::new(
-                BACKOUT_THRESHOLD_REACHED,
-                &cause.text,
-                &connections.consumer(connection),
-            );
+            let consumer = connections.consumer(connection);
+            let failed = Failed::new(BACKOUT_THRESHOLD_REACHED, &cause.text, &consumer);
             self.last_causes.insert(sequence, failed);
         }
     }
@@ -60,12 +57,9 @@ impl DeadLetters {
         queue: ObjectId,
         sequence: Sequence,
     ) -> &'a str {
-        let held = || Some(queues.get(queue)?.poison().get(&sequence)?.failed());
-        self.last_causes
-            .0
-            .get(&sequence)
-            .or_else(held)
-            .map_or("", Failed::cause)
+        let last = self.last_causes.0.get(&sequence);
+        let failed = last.or_else(|| queues.held(queue, sequence));
+        failed.map_or("", |it| &it.cause)
     }
 
     /// The cause as it is stored with the delivery count. Recovery tells it from a final failure by the count, which is below the threshold.
@@ -76,7 +70,7 @@ impl DeadLetters {
     /// A final failure with the application's last cause in place of one such as "connection lost".
     pub(crate) fn explain(&self, sequence: Sequence, failed: Failed) -> Failed {
         match self.last_causes.0.get(&sequence) {
-            Some(last) => last.for_reason(failed.reason()),
+            Some(last) => last.for_reason(failed.reason),
             None => failed,
         }
     }

@@ -29,7 +29,7 @@ use service::Service;
 use unpreviewed::Unpreviewed;
 
 pub(crate) use arrivals::{
-    death_from_header, embedded_header, record_channel, record_header, record_long_destination,
+    embedded_header, record_channel, record_header, record_long_destination,
 };
 pub(crate) use foreign::accept_foreign_record;
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};

@@ -60,11 +60,8 @@ pub(crate) fn with_header(
     death: &Death,
     now: Timestamp,
 ) -> Bytes {
-    let done = descriptor
-        .failure
-        .as_ref()
-        .and_then(|record| record.intervention.as_ref());
-    let author = if done.is_some_and(|done| done.transmission_queue.is_some()) {
+    let record = descriptor.failure.as_ref();
+    let author = if record.is_some_and(|it| it.details.transmission_queue.is_some()) {
         ON_TRANSMISSION_QUEUE
     } else {
         PUT_APPLICATION

@@ -33,7 +33,7 @@ impl DeadLetters {
                 || r.reason != BACKOUT_THRESHOLD_REACHED
                 || !subscribed.contains(queue);
             if is_available && is_final && is_managed(q.name()) && !q.name().is_poison_queue() {
-                let failed = Failed::new(r.reason, &r.cause, &r.consumer);
+                let failed = Failed::from_stored(r);
                 self.hold_recovered(queues, *queue, *sequence, failed, r.is_accounted);
             }
         }
@@ -55,9 +55,8 @@ impl DeadLetters {
             if entry.state != State::Available || queues.is_purged(queue, sequence) {
                 continue;
             }
-            if let Some(rejection) = delivery.rejection {
-                let r = *rejection;
-                let failed = Failed::new(r.reason, &r.cause, &r.consumer);
+            if let Some(r) = delivery.rejection {
+                let failed = Failed::from_stored(&r);
                 if r.reason != BACKOUT_THRESHOLD_REACHED
                     || queues.is_poisoned(catalog, queue, &entry)
                 {

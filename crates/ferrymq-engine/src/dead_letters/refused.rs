@@ -39,14 +39,13 @@ pub(crate) fn note_refusal(
         refusal.is_returning_report =
             message_type == MessageType::REPORT && death.queue_manager == receiver.sender_name;
     }
-    record.intervention.get_or_insert_default().refusal = Some(refusal);
+    record.details.refusal = Some(refusal);
 }
 
 fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
     let death = record.local_death()?;
-    let done = record.intervention.as_ref();
-    done.and_then(|done| done.refusal.clone())
-        .or_else(|| migrate::refusal(death))
+    let recorded = record.details.refusal.clone();
+    recorded.or_else(|| migrate::refusal(death))
 }
 
 /// Whether a dead letter may go to the queue that it names, which may have been defined or closed since it arrived.
@@ -116,13 +115,8 @@ pub(crate) fn check_subscriber(
         .filter(|_| origin.elsewhere.is_none());
     if let Some(refusal) = row.descriptor.failure.as_deref().and_then(refusal_of)
         && let Some(queue) = subscriber.and_then(|it| topics.queue_of(it))
-        && may_put(
-            catalog,
-            topics,
-            &refusal,
-            &row.descriptor,
-            &Origin::local(queue),
-        ) != Some(true)
+        && let target = Origin::local(queue)
+        && may_put(catalog, topics, &refusal, &row.descriptor, &target) != Some(true)
     {
         return Err(ReasonCode::NOT_AUTHORIZED);
     }

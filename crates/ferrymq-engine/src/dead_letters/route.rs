@@ -22,10 +22,7 @@ const UNMARKED: [&str; 2] = ["backout", "operator"];
 
 /// Records that the current death happened on the transmission queue `queue`.
 pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &QueueName) {
-    record
-        .intervention
-        .get_or_insert_default()
-        .transmission_queue = Some(queue.clone());
+    record.details.transmission_queue = Some(queue.clone());
     catalog.complete_record_names(record);
 }
 
@@ -34,12 +31,10 @@ fn channel_of(record: &FailureRecord) -> Option<ChannelName> {
 }
 
 fn failed_on<'a>(objects: &'a QueueManager, record: &'a FailureRecord) -> Option<&'a QueueName> {
-    let done = record.intervention.as_ref();
-    done.and_then(|done| done.transmission_queue.as_ref())
-        .or_else(|| {
-            let sender = objects.channels.get(&channel_of(record)?)?.sending()?;
-            Some(&sender.transmission_queue)
-        })
+    record.details.transmission_queue.as_ref().or_else(|| {
+        let sender = objects.channels.get(&channel_of(record)?)?.sending()?;
+        Some(&sender.transmission_queue)
+    })
 }
 
 /// The transmission queue that a retry must use; `None` if the names of the destination decide.
@@ -67,9 +62,9 @@ pub(crate) fn mark_local_failure(
     header: Bytes,
 ) -> Bytes {
     let failed_here = descriptor.failure.as_deref().is_some_and(|record| {
-        let (death, done) = (record.local_death(), record.intervention.as_ref());
+        let death = record.local_death();
         death.is_some_and(|death| death.queue_manager == *me)
-            && done.is_none_or(|done| done.transmission_queue.is_none())
+            && record.details.transmission_queue.is_none()
     });
     if failed_here
         && let Some(read) = DeadLetterHeader::of(descriptor, &header)

@@ -86,6 +86,7 @@ pub(crate) struct Verdict {
     pub(crate) restored: bool,
     /// The rule that decided.
     pub(crate) rule: Option<DeadLetterRule>,
+    pub(crate) origin: Origin,
 }
 
 impl Service {
@@ -151,7 +152,6 @@ impl DeadLetters {
         queues: &Queues,
         queue: ObjectId,
         (row, entry): (&MessageRow, &Entry),
-        origin: &Origin,
         now: Timestamp,
     ) -> Verdict {
         let basis = Basis {
@@ -159,7 +159,7 @@ impl DeadLetters {
             attended: queues.get(queue).and_then(|q| q.attended()),
             policies: None,
         };
-        Self::judge_by(basis, catalog, queues, queue, (row, entry), origin, now)
+        Self::judge_by(basis, catalog, queues, queue, (row, entry), now)
     }
 
     pub(super) fn judge_by(
@@ -168,7 +168,6 @@ impl DeadLetters {
         queues: &Queues,
         queue: ObjectId,
         (row, entry): (&MessageRow, &Entry),
-        origin: &Origin,
         now: Timestamp,
     ) -> Verdict {
         let nothing = Verdict {
@@ -176,7 +175,9 @@ impl DeadLetters {
             held: false,
             restored: false,
             rule: None,
+            origin: origin_of(catalog, row),
         };
+        let origin = &nothing.origin;
         let record = row.descriptor.failure.as_deref();
         if let Some(removed) = record.and_then(|record| record.removed.as_ref()) {
             return Verdict {
@@ -205,8 +206,9 @@ impl DeadLetters {
             }
             Some(Attended::Removed) | None => return nothing,
         };
-        let mut fitting = Self::rules_for(basis.rules, catalog, row, entry, origin, now);
-        let rule = fitting.find(|rule| !rule.observe).cloned();
+        let rule = Self::rules_for(basis.rules, catalog, row, entry, origin, now)
+            .find(|rule| !rule.observe)
+            .cloned();
         let decision = rule
             .as_ref()
             .map_or(Decision::Stay, |rule| rule.terms.decide(stage));
@@ -237,8 +239,7 @@ impl DeadLetters {
         };
         // What was put here is on this dead-letter queue already.
         let is_there = act.is_some_and(|(_, act)| act == Act::Reject)
-            && catalog.qmgr().attributes.dead_letter_queue_name.as_ref()
-                == queues.get(queue).map(|q| q.name())
+            && catalog.dead_letter_queue() == queues.get(queue).map(|q| q.name())
             && row
                 .descriptor
                 .put_queue_manager
@@ -247,8 +248,8 @@ impl DeadLetters {
         Verdict {
             act: act.filter(|_| !is_there),
             held: decision == Decision::Hold || is_there,
-            restored: false,
             rule,
+            ..nothing
         }
     }
 
@@ -264,14 +265,7 @@ impl DeadLetters {
     ) -> Option<Box<Ruling>> {
         let q = queues.get(queue)?;
         q.attended()?;
-        let verdict = self.judge(
-            catalog,
-            queues,
-            queue,
-            (row, entry),
-            &origin_of(catalog, row),
-            now,
-        );
+        let verdict = self.judge(catalog, queues, queue, (row, entry), now);
         // What could not be done is tried again later, or not any more.
         let noted = q.attention(sequence).map(|attention| attention.due);
         let next = verdict.act.and_then(|(due, act)| {
@@ -351,17 +345,13 @@ impl DeadLetters {
             }
         }
         let is_urgent = fitting.iter().any(|rule| rule.alert);
-        let events: Vec<Event> = fitting
-            .into_iter()
-            .filter(|rule| rule.observe)
-            .map(|rule| Event::RuleObserved {
+        for rule in fitting.into_iter().filter(|rule| rule.observe) {
+            let event = Event::RuleObserved {
                 rule: rule.name.clone(),
                 action: rule.terms.action,
                 queue: q.name().clone(),
                 message_id: entry.message_id,
-            })
-            .collect();
-        for event in events {
+            };
             step.report(entry.position, event);
         }
         if is_urgent && let Some(q) = queues.get_mut(queue) {
@@ -431,7 +421,7 @@ impl DeadLetters {
                 break;
             }
             self.service.due.pop_first();
-            let attention = queues.get(queue).and_then(|q| q.attention(sequence));
+            let attention = queues.attention(queue, sequence);
             let Some(entry) = queues.entry(queue, sequence) else {
                 continue;
             };

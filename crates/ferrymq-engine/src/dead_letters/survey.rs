@@ -2,8 +2,8 @@
 
 use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
 
+use super::DeadLetters;
 use super::service::Basis;
-use super::{DeadLetters, origin_of};
 use crate::api::{Consequence, Proposal, Survey, increment};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
@@ -57,14 +57,13 @@ impl DeadLetters {
             };
             return Some((consequence, None));
         }
-        let origin = origin_of(catalog, message.row);
         let basis = Basis {
             rules: &proposal.rules,
             attended: Self::attendance(proposed, q.definition()?),
             policies: Some(proposed),
         };
-        let after = Self::judge_by(basis, catalog, queues, q.id(), stored, &origin, now);
-        let before = self.judge(catalog, queues, q.id(), stored, &origin, now);
+        let after = Self::judge_by(basis, catalog, queues, q.id(), stored, now);
+        let before = self.judge(catalog, queues, q.id(), stored, now);
         // Every change of rules or policies tries a refused action again.
         let was_refused = q
             .attention(message.sequence)

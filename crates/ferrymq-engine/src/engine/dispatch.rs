@@ -4,7 +4,6 @@ use ferrymq_types::{BatchInDoubt, Position, ReasonCode, Sequence};
 
 use super::Engine;
 use crate::api::{Answer, ConnectionId, Reply, Request, RequestId, Step};
-use crate::channels::PartnerState;
 use crate::handlers::backout::backout_handler;
 use crate::handlers::definitions::definition_handler;
 use crate::handlers::delivery::delivery_handler;
@@ -24,7 +23,7 @@ use crate::handlers::status::status_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
 use crate::queries::{Pass, Query};
-use crate::requests::{PendingDeadLetter, SenderGet};
+use crate::requests::PendingDeadLetter;
 
 const DONE: Answer = Ok((Position::ZERO, Reply::Done));
 
@@ -71,6 +70,7 @@ impl Engine {
         request: Request,
     ) {
         let (now, asker) = (step.now, (id, connection));
+        let mut list = |query| query_handler!(self).start(step, asker, query);
         let answer = match request {
             // Applications.
             Request::Put(put) => {
@@ -210,15 +210,7 @@ impl Engine {
                 &it.transmission_queue,
             ),
             Request::SenderGet(it) => {
-                let get = SenderGet::new(
-                    connection,
-                    it.channel,
-                    it.messages_max,
-                    it.bytes_max,
-                    it.fast,
-                    it.wait_until,
-                );
-                return transmit_handler!(self).sender_get(step, id, get);
+                return transmit_handler!(self).sender_get(step, id, connection, it);
             }
             Request::PrepareBatch(it) => {
                 let batch = BatchInDoubt {
@@ -231,16 +223,9 @@ impl Engine {
                     .prepare_batch(&mut self.journal, step, connection, &it.channel, batch)
             }
             Request::SettleSender(it) => {
-                let partner = PartnerState {
-                    generation: it.generation,
-                    last_committed: it.last_committed,
-                    last_batch: it.last_batch,
-                    partner: it.partner,
-                    release: it.release,
-                };
-                let answer =
-                    sender_handler!(self).settle_sender(step, connection, &it.channel, partner);
-                member_handler!(self).note_settlement(&it.channel);
+                let channel = it.channel.clone();
+                let answer = sender_handler!(self).settle_sender(step, connection, &channel, it);
+                member_handler!(self).note_settlement(&channel);
                 answer
             }
             Request::SenderDeadLetter(it) => {
@@ -367,14 +352,6 @@ impl Engine {
             Request::CountStates(it) => {
                 status_handler!(self).examine(&it.0, |q| Reply::StateCounts(q.state_counts()))
             }
-            Request::FirstOfGroups(it) => {
-                let first = |place| self.queues.first_of_group(place).unwrap_or(Sequence::ZERO);
-                at_once(Reply::Positions(it.0.into_iter().map(first).collect()))
-            }
-            Request::SubscribersOfGroups(it) => {
-                let of = |place| self.queues.subscriber_of_group(place);
-                at_once(Reply::Subscribers(it.0.into_iter().map(of).collect()))
-            }
             Request::RuleHits(_) => {
                 at_once(Reply::RuleHits(self.dead_letters.rule_hits().into_inner()))
             }
@@ -498,89 +475,23 @@ impl Engine {
 
             // Listings of any group, which read one page in each step.
             Request::QueueStatistics(it) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::Statistics(it.beginning, Pass::default()),
-                );
+                return list(Query::Statistics(it.beginning, Pass::default()));
             }
-            Request::DynamicQueues(_) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::DynamicQueues(Pass::default()),
-                );
-            }
-            Request::OpenQueues(_) => {
-                return query_handler!(self).start(step, asker, Query::OpenQueues(Pass::default()));
-            }
-            Request::TopicStatus(_) => {
-                return query_handler!(self).start(step, asker, Query::Topics(Pass::default()));
-            }
-            Request::DurableQueues(_) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::DurableQueues(Pass::default()),
-                );
-            }
-            Request::Uncommitted(_) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::Uncommitted(Pass::default()),
-                );
-            }
-            Request::Dump(it) => {
-                return query_handler!(self).start(step, asker, Query::dump(it.after, it.limit));
-            }
-            Request::FindDead(it) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::FindDead(it.message_id, Pass::default()),
-                );
-            }
-            Request::DeadGroups(it) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::dead_groups(it.after, it.limit),
-                );
-            }
-            Request::DeadLetterStatistics(_) => {
-                return query_handler!(self).start(step, asker, Query::DeadTotals(Pass::default()));
-            }
-            Request::Alerts(_) => {
-                return query_handler!(self).start(step, asker, Query::Alerts(Pass::default()));
-            }
-            Request::AffectedBy(it) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::AffectedBy(it.0, Pass::default()),
-                );
-            }
-            Request::RetrySources(_) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::RetrySources(Pass::default()),
-                );
-            }
-            Request::MoveCounts(_) => {
-                return query_handler!(self).start(step, asker, Query::MoveCounts(Pass::default()));
-            }
-            Request::MakePromise(it) => {
-                return query_handler!(self).start(
-                    step,
-                    asker,
-                    Query::Promise(it.0, Default::default()),
-                );
-            }
-            Request::StraySubscriptions(_) => {
-                return query_handler!(self).start(step, asker, Query::Strays(Pass::default()));
-            }
+            Request::DynamicQueues(_) => return list(Query::DynamicQueues(Pass::default())),
+            Request::OpenQueues(_) => return list(Query::OpenQueues(Pass::default())),
+            Request::TopicStatus(_) => return list(Query::Topics(Pass::default())),
+            Request::DurableQueues(_) => return list(Query::DurableQueues(Pass::default())),
+            Request::Uncommitted(_) => return list(Query::Uncommitted(Pass::default())),
+            Request::Dump(it) => return list(Query::dump(it.after, it.limit)),
+            Request::FindDead(it) => return list(Query::FindDead(it.message_id, Pass::default())),
+            Request::DeadGroups(it) => return list(Query::dead_groups(it.after, it.limit)),
+            Request::DeadLetterStatistics(_) => return list(Query::DeadTotals(Pass::default())),
+            Request::Alerts(_) => return list(Query::Alerts(Pass::default())),
+            Request::AffectedBy(it) => return list(Query::AffectedBy(it.0, Pass::default())),
+            Request::RetrySources(_) => return list(Query::RetrySources(Pass::default())),
+            Request::MoveCounts(_) => return list(Query::MoveCounts(Pass::default())),
+            Request::MakePromise(it) => return list(Query::Promise(it.0, Default::default())),
+            Request::StraySubscriptions(_) => return list(Query::Strays(Pass::default())),
         };
         step.answer(id, answer);
     }

@@ -146,11 +146,11 @@ impl EngineBuilder {
     }
 
     /// A queue.
-    pub fn queue(&mut self, queue: ObjectId, mut row: QueueRow) {
+    pub fn queue(&mut self, queue: ObjectId, row: QueueRow) {
         if queue == BRANCH_QUEUE {
             return;
         }
-        self.engine.queues.recover_queue(queue, &mut row);
+        self.engine.queues.recover_queue(queue, &row);
         if let Some(definition) = row.definition {
             provisioning_handler!(self.engine).recover_dynamic(
                 &mut self.engine.events,

@@ -4,18 +4,12 @@ use ferrymq_types::{ObjectId, Position, Sequence};
 
 use super::handler;
 use crate::api::Step;
-use crate::bodies::Bodies;
-use crate::dead_letters::DeadLetters;
-use crate::queues::{Available, Queues};
+use crate::queues::Available;
 
 handler! {
     AvailabilityHandler, availability_handler! in availability;
     reads {}
-    writes {
-        bodies: Bodies,
-        queues: Queues,
-        dead_letters: DeadLetters,
-    }
+    writes { bodies, queues, dead_letters }
 }
 
 impl AvailabilityHandler<'_> {

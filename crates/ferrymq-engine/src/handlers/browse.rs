@@ -16,28 +16,17 @@ use super::handler;
 use crate::api::{
     Browse, BrowseStep, Browsed, ConnectionId, Failure, MatchIds, Reply, RequestId, State, Step,
 };
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::{BrowseLock, Connections, QueueUse};
-use crate::dead_letters::DeadLetters;
+use crate::connections::{Access, BrowseLock, QueueUse};
 use crate::handlers::readers::reader_handler;
 use crate::limits::MARKS_STEP_MAX;
-use crate::queues::{Queues, Wanted};
-use crate::requests::{Pending, PendingBrowse, Requests, Walk, Walked, report_walk};
+use crate::queues::Wanted;
+use crate::requests::{Pending, PendingBrowse, Walk, Walked, report_walk};
 use crate::work::BTreeSet;
 
 handler! {
     BrowseHandler, browse_handler! in browse;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        bodies: Bodies,
-        queues: Queues,
-        connections: Connections,
-        dead_letters: DeadLetters,
-        requests: Requests,
-    }
+    reads { catalog }
+    writes { bodies, queues, connections, dead_letters, requests }
 }
 
 /// What becomes of the lock that the handle of a browse had before it.
@@ -65,29 +54,22 @@ impl BrowseHandler<'_> {
         browse: Browse,
     ) -> Result<Box<PendingBrowse>, Failure> {
         self.catalog.check_quiescing(browse.fail_if_quiescing)?;
-        let (name, handle, after, only) = match &browse.step {
-            BrowseStep::First(name) => (name.clone(), None, None, None),
-            BrowseStep::After(name, cursor) => (name.clone(), None, Some(*cursor), None),
-            BrowseStep::FirstOf(handle) => {
-                let (name, _) =
-                    self.connections
-                        .handle_for_browse(self.queues, connection, *handle)?;
-                (name, Some(*handle), None, None)
+        let handle = browse.step.handle();
+        let (name, cursor) = match &browse.step {
+            BrowseStep::First(name) => (name.clone(), None),
+            BrowseStep::After(name, cursor) => (name.clone(), Some(*cursor)),
+            BrowseStep::FirstOf(it) | BrowseStep::Next(it) | BrowseStep::UnderCursor(it) => {
+                let open =
+                    (self.connections).handle_for(self.queues, connection, *it, Access::Browse)?;
+                (open.name.queue.clone(), open.cursor)
             }
-            BrowseStep::Next(handle) => {
-                let (name, cursor) =
-                    self.connections
-                        .handle_for_browse(self.queues, connection, *handle)?;
-                (name, Some(*handle), cursor, None)
-            }
-            BrowseStep::UnderCursor(handle) => {
-                let (name, cursor) =
-                    self.connections
-                        .handle_for_browse(self.queues, connection, *handle)?;
-                if cursor.is_none() {
-                    return Err(Failure::of(ReasonCode::NO_MSG_UNDER_CURSOR, &name));
-                }
-                (name, Some(*handle), None, cursor)
+        };
+        let (after, only) = match browse.step {
+            BrowseStep::First(_) | BrowseStep::FirstOf(_) => (None, None),
+            BrowseStep::After(..) | BrowseStep::Next(_) => (cursor, None),
+            BrowseStep::UnderCursor(_) if cursor.is_some() => (None, cursor),
+            BrowseStep::UnderCursor(_) => {
+                return Err(Failure::of(ReasonCode::NO_MSG_UNDER_CURSOR, &name));
             }
         };
         if handle.is_none() && browse.lock {

@@ -9,34 +9,19 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Answer, ConnectionId, Failure, Reply, State, Step};
-use crate::bodies::{Bodies, memory_bytes};
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
+use crate::bodies::memory_bytes;
 use crate::entry::{Entry, ROW_BYTES, new_entry};
 use crate::handlers::availability::availability_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::Report;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, Queues, Watched};
+use crate::queues::{Cause, Watched};
 use crate::topics::Topics;
-use crate::transactions::{PendingTrigger, Transactions, UnitOfWork};
+use crate::transactions::{PendingTrigger, UnitOfWork};
 
 handler! {
     CommitHandler, commit_handler! in commit;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        connections: Connections,
-        transactions: Transactions,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-    }
+    reads { catalog }
+    writes { journal, bodies, queues, connections, transactions, jobs, dead_letters }
 }
 
 /// What a commit adds to the write set.
@@ -228,11 +213,7 @@ impl CommitHandler<'_> {
                         due,
                         ..DeliveryCount::of(entry.backout_count)
                     };
-                    changes.push(Change::SetDeliveryCount {
-                        queue,
-                        sequence,
-                        delivery,
-                    });
+                    changes.push(delivery.change(queue, sequence));
                 }
             }
         }

@@ -10,29 +10,17 @@ use ferrymq_objects::{HomeTable, QueueManager};
 use ferrymq_types::{HomeKey, QueueName, Sequence, Timestamp};
 
 use super::handler;
-use crate::adoption::{Adoption, ENTRIES_PER_STEP};
+use crate::adoption::ENTRIES_PER_STEP;
 use crate::api::{ConnectionId, Get, RequestId, Step};
-use crate::bodies::Bodies;
-use crate::catalog::{Catalog, ChangedQueues};
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
-use crate::forwarding::Forwarding;
+use crate::catalog::ChangedQueues;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::sender::sender_handler;
 use crate::handlers::subscriptions::subscription_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, ChannelCause, Queues};
-use crate::redistribution::Redistribution;
-use crate::requests::{Pending, Requests};
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::queues::{Cause, ChannelCause};
+use crate::requests::Pending;
 use crate::work::{Bookmark, Page};
 
 /// The waiting gets of dynamic queues that a definition has superseded. The caller must ask them again.
@@ -54,22 +42,7 @@ handler! {
     DefinitionHandler, definition_handler! in definitions;
     reads {}
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        channels: Channels,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
-        forwarding: Forwarding,
-        adoption: Adoption,
+        catalog, journal, bodies, queues, routes, connections, transactions, channels, topics, jobs, dead_letters, events, requests, redistribution, forwarding, adoption
     }
 }
 

@@ -7,14 +7,7 @@ use ferrymq_types::{Message, MessageRow, ObjectId, Sequence};
 
 use super::handler;
 use crate::api::{Browse, ConnectionId, FetchId, Fetched, Get, RequestId, Source, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
 use crate::entry::message_of;
-use crate::events::Events;
-use crate::forwarding::Forwarding;
 use crate::handlers::browse::{Lock, Looked, browse_handler};
 use crate::handlers::events::event_handler;
 use crate::handlers::forward::forward_handler;
@@ -29,14 +22,9 @@ use crate::handlers::sender::sender_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
 use crate::handlers::triggers::trigger_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Queues, Woken};
-use crate::redistribution::{Redistribution, Scan};
-use crate::requests::{FetchedFor, Pending, PendingBrowse, PendingGet, Requests, RowsFor};
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::queues::Woken;
+use crate::redistribution::Scan;
+use crate::requests::{FetchedFor, Pending, PendingBrowse, PendingGet, RowsFor};
 
 const READERS_PER_STEP: usize = 200;
 
@@ -44,21 +32,7 @@ handler! {
     DeliveryHandler, delivery_handler! in delivery;
     reads {}
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        channels: Channels,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
-        forwarding: Forwarding,
+        catalog, journal, bodies, queues, routes, connections, transactions, channels, topics, jobs, dead_letters, events, requests, redistribution, forwarding
     }
 }
 
@@ -79,12 +53,7 @@ impl DeliveryHandler<'_> {
             Ok(get) => get,
             Err(failure) => return step.answer(id, Err(failure)),
         };
-        let has_waiters = self.redistribution.is_member()
-            && self
-                .queues
-                .get(get.queue)
-                .is_some_and(|it| !it.waiters().is_empty());
-        self.redistribution.note_get(&get, has_waiters, step.now);
+        self.redistribution.note_get(&get, step.now);
         self.run_get(step, id, Box::new(get));
     }
 
@@ -432,7 +401,7 @@ impl DeliveryHandler<'_> {
 
     /// The request ends without an answer: what it held is given back (rule U9).
     pub(crate) fn cancel(&mut self, id: RequestId) {
-        self.redistribution.cancel_watch(id);
+        self.redistribution.cancel(id);
         self.forwarding.cancel(id);
         self.topics.cancel_watch(id);
         let Some(pending) = self.requests.resume(self.queues, id) else {
@@ -455,15 +424,8 @@ impl DeliveryHandler<'_> {
         let over: Vec<RequestId> = self.requests.overdue(step.now);
         for id in over {
             match self.requests.resume(self.queues, id) {
-                Some(Pending::Get(p)) => self.run_get(step, id, p),
-                Some(Pending::Browse(p)) => self.run_browse(step, id, p),
                 Some(Pending::SenderGet(p)) => transmit_handler!(self).run_sender_get(step, id, p),
-                // These do not wait for a time.
-                Some(
-                    other @ (Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_)),
-                ) => {
-                    self.requests.wait(id, other);
-                }
+                Some(pending) => self.go_on(step, id, pending),
                 None => {}
             }
         }

@@ -22,32 +22,17 @@ use crate::api::{
     Browse, BrowseStep, ConnectionId, Context, Effect, Event, Failure, Get, Object, ObjectName,
     Put, Request, RequestId, Source, Step,
 };
-use crate::bodies::{Bodies, memory_bytes};
+use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::{Checked, routing_handler};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::routes::{Routes, Wish};
+use crate::routes::Wish;
 
 handler! {
     EventHandler, event_handler! in events;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-    }
+    reads { catalog }
+    writes { journal, bodies, queues, routes, jobs, dead_letters, events }
 }
 
 /// `MQRQ_Q_MGR_STOPPING`.

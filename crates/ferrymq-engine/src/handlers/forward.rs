@@ -7,44 +7,19 @@ use ferrymq_types::{Message, MessageRow, ObjectId, ReasonCode, Sequence};
 
 use super::handler;
 use crate::api::{State, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
 use crate::entry::{Entry, row_of};
-use crate::events::Events;
-use crate::forwarding::{Forwarding, Place, Progress, way_to};
+use crate::forwarding::{Place, Progress, way_to};
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Plan, relocation_handler};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
 use crate::limits::SELECTION_ROWS_MAX;
-use crate::queues::Queues;
-use crate::redistribution::{Redistribution, transit};
-use crate::requests::{FetchedFor, Requests, RowsFor};
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::redistribution::transit;
+use crate::requests::{FetchedFor, RowsFor};
 use crate::work::BTreeMap;
 
 handler! {
     ForwardHandler, forward_handler! in forward;
-    reads {
-        redistribution: Redistribution,
-    }
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        forwarding: Forwarding,
-    }
+    reads { redistribution }
+    writes { catalog, journal, bodies, queues, routes, connections, topics, jobs, dead_letters, events, requests, forwarding }
 }
 
 type Rows = BTreeMap<Sequence, Box<MessageRow>>;
@@ -115,14 +90,8 @@ impl ForwardHandler<'_> {
             };
             let place = (self.queues.get(id)?, sequence);
             transit::pack(&mut row.descriptor, place, &entry);
-            relocation_handler!(self).plan_forward(
-                step,
-                (id, sequence),
-                &row,
-                (&name, &member),
-                &way,
-                plan,
-            );
+            let (from, to) = ((id, sequence), (&name, &member));
+            relocation_handler!(self).plan_departure(step, from, &row, (&way, true), to, plan);
             self.forwarding
                 .note_departure(sequence, *plan.arrived.last()?);
         }

@@ -11,44 +11,21 @@ use super::handler;
 use crate::api::{
     ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step, envelope_bytes,
 };
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::{Connections, QueueUse};
-use crate::dead_letters::DeadLetters;
+use crate::connections::QueueUse;
 use crate::entry::{DELETE_BYTES, Entry, row_of};
-use crate::events::Events;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::routing::{Report, report_bytes_max, routing_handler};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, Queues, Reach, Watched};
-use crate::redistribution::Redistribution;
-use crate::requests::{Pending, PendingGet, Requests, Walk, Walked, report_walk};
-use crate::routes::Routes;
-use crate::transactions::Transactions;
+use crate::queues::{Cause, Reach, Watched};
+use crate::requests::{Pending, PendingGet, Walk, Walked, report_walk};
 use crate::work::BTreeSet;
 
 handler! {
     GetHandler, get_handler! in get;
-    reads {
-        catalog: Catalog,
-        events: Events,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        requests: Requests,
-        redistribution: Redistribution,
-    }
+    reads { catalog, events }
+    writes { journal, bodies, queues, routes, connections, transactions, jobs, dead_letters, requests, redistribution }
 }
 
 /// A message in hand: what was found, not yet taken.
@@ -372,36 +349,26 @@ impl GetHandler<'_> {
         }
         let q = self.queues.get(queue)?;
         let mut entry = q.entry(sequence)?;
-        if entry.is_expired(step.now) && !q.keeps_expired() {
-            // It expired while it was read.
-            self.unlock(queue, sequence);
-            return Some(Unfinished::Again(p));
-        }
-        if found.row.is_some()
-            && self
-                .transactions
-                .breaks_isolation(self.queues, &p.get, queue, sequence, &entry)
-        {
-            // Its unit of work got another message while this one was read.
-            self.unlock(queue, sequence);
-            return Some(Unfinished::Again(p));
-        }
-        if found.row.is_some()
-            && (self.queues.is_scanning_keys(queue)
-                || !q.is_within_reach(&p.wanted, sequence)
-                || q.is_key_busy(&p.wanted, sequence))
-        {
-            // An earlier message of its key has come or returned while this one was read.
+        // While it was read, it may have expired, its unit of work may have got another message, or an earlier message of its key
+        // may have come or returned.
+        let is_outdated = entry.is_expired(step.now) && !q.keeps_expired()
+            || found.row.is_some()
+                && ((self.transactions).breaks_isolation(
+                    self.queues,
+                    &p.get,
+                    queue,
+                    sequence,
+                    &entry,
+                ) || self.queues.is_scanning_keys(queue)
+                    || !q.is_within_reach(&p.wanted, sequence)
+                    || q.is_key_busy(&p.wanted, sequence));
+        let is_selected =
+            |walk: &mut Walk| walk.confirm(sequence, &found.message, &entry, step.now);
+        if is_outdated || !p.walk.as_deref_mut().is_none_or(is_selected) {
             self.unlock(queue, sequence);
             return Some(Unfinished::Again(p));
         }
         entry.position = entry.position.max(q.predecessors_removed_at(sequence));
-        if let Some(walk) = p.walk.as_deref_mut()
-            && !walk.confirm(sequence, &found.message, &entry, step.now)
-        {
-            self.unlock(queue, sequence);
-            return Some(Unfinished::Again(p));
-        }
         if self.queues.is_poisoned(self.catalog, queue, &entry) {
             let row = match found.row {
                 Some(row) => row,
@@ -415,21 +382,15 @@ impl GetHandler<'_> {
             .connections
             .matched_in_order(p.connection, &p.get)
             .is_some_and(|asked| !asked.is(&found.message));
+        let data_length =
+            || (self.catalog).data_length(&p.name, p.get.properties, &found.message, length);
         let asked = p.get.length_max.filter(|_| !p.get.accept_truncated);
-        let too_long = asked.and_then(|max| {
-            let length =
-                self.catalog
-                    .data_length(&p.name, p.get.properties, &found.message, length);
-            (length > max).then_some(length)
-        });
-        let too_long = too_long.or_else(|| {
-            let max = p.get.response_max?;
-            let length =
-                self.catalog
-                    .data_length(&p.name, p.get.properties, &found.message, length);
-            let room = (max as usize).saturating_sub(envelope_bytes(&found.message.descriptor));
-            (length as usize > room).then_some(length)
-        });
+        let room = p
+            .get
+            .response_max
+            .map(|max| (max as usize).saturating_sub(envelope_bytes(&found.message.descriptor)));
+        let max = asked.map(|max| max as usize).into_iter().chain(room).min();
+        let too_long = max.and_then(|max| Some(data_length()).filter(|it| *it as usize > max));
         let refused = if misses {
             Some(Err(Failure::of(ReasonCode::MATCH_OPTIONS_ERROR, &p.name)))
         } else if let Some(length) = too_long {
@@ -470,18 +431,18 @@ impl GetHandler<'_> {
             report_walk(self.queues, step, queue, walk);
         }
         if p.taken.is_empty() {
-            self.redistribution.note_got(&p, found.sequence, step.now);
+            self.redistribution
+                .note_got(id, &p, found.sequence, step.now);
         }
         if let Some(member) = entry.group {
             self.redistribution
                 .note_group_get(&p, found.sequence, member, step.now);
         }
+        let (after, got) = self.deliver(step, &p, found, &entry);
         let Some(many) = p.get.many else {
-            let (after, got) = self.deliver(step, &p, found, &entry);
             step.reply(id, after, Ok(Reply::Got(got)));
             return None;
         };
-        let (after, got) = self.deliver(step, &p, found, &entry);
         p.after = p.after.max(after);
         let properties = got.message.descriptor.properties.length() as u64;
         p.taken_bytes = p
@@ -541,17 +502,12 @@ impl GetHandler<'_> {
         let backout_count = entry.backout_count;
         let mut after = entry.position;
         let report = self.delivery_report(step, queue, &found.message);
+        let original = (&*found.message, entry);
         match p.get.syncpoint_of(entry) {
             None if report.is_some() => {
                 let unit = self.transactions.begin_own(p.connection);
                 self.queues.hide(queue, sequence, State::Locked);
-                self.lock_in_unit(
-                    unit,
-                    (queue, sequence),
-                    None,
-                    report,
-                    (&found.message, entry),
-                );
+                self.lock_in_unit(unit, (queue, sequence), None, report, original);
                 after =
                     after.max(commit_handler!(self).commit_unit(step, unit, CommitRecord::Nothing));
             }
@@ -597,13 +553,7 @@ impl GetHandler<'_> {
                     ),
                     None => found.row,
                 };
-                self.lock_in_unit(
-                    unit,
-                    (queue, sequence),
-                    row,
-                    report,
-                    (&found.message, entry),
-                );
+                self.lock_in_unit(unit, (queue, sequence), row, report, original);
             }
         }
         let descriptor = &found.message.descriptor;

@@ -4,44 +4,18 @@ use ferrymq_types::{Placement, ReasonCode};
 
 use super::handler;
 use crate::api::{Answer, ConnectionId, Failure, Put, PutAdmission, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::{DeadLetters, accept_foreign_record};
-use crate::events::Events;
+use crate::dead_letters::accept_foreign_record;
 use crate::handlers::publish::publish_handler;
 use crate::handlers::put::{Names, put_handler, recognise_dead_letter};
 use crate::handlers::redistribute::redistribute_handler;
 use crate::handlers::subscriptions::subscription_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::redistribution::{Redistribution, transit};
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::redistribution::transit;
 
 handler! {
     IntakeHandler, intake_handler! in intake;
-    reads {
-        channels: Channels,
-    }
+    reads { channels }
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
+        catalog, journal, bodies, queues, routes, connections, transactions, topics, jobs, dead_letters, events, requests, redistribution
     }
 }
 

@@ -10,30 +10,12 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Answer, HomeUse, Presence, Reply, Step};
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::dead_letters::DeadLetters;
-use crate::forwarding::Forwarding;
 use crate::handlers::provisioning::provisioning_handler;
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::redistribution::Redistribution;
-use crate::topics::Topics;
 
 handler! {
     MemberHandler, member_handler! in members;
-    reads {
-        channels: Channels,
-        topics: Topics,
-    }
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        queues: Queues,
-        dead_letters: DeadLetters,
-        redistribution: Redistribution,
-        forwarding: Forwarding,
-    }
+    reads { channels, topics }
+    writes { catalog, journal, queues, dead_letters, redistribution, forwarding }
 }
 
 impl MemberHandler<'_> {
@@ -147,7 +129,6 @@ impl MemberHandler<'_> {
             HomeKey::Subscription(name) => self.topics.number_of(name).is_some(),
             HomeKey::ClientId(id) => self.topics.has_client(id),
             HomeKey::Default | HomeKey::Joining(_) => true,
-            _ => true,
         };
         if is_used {
             HomeUse::Used

@@ -8,29 +8,19 @@ use ferrymq_types::{AccountReason, Change, Message, ObjectId, Position, ReasonCo
 
 use super::handler;
 use crate::api::{State, Step};
-use crate::bodies::{Bodies, is_same_body, memory_bytes};
-use crate::catalog::Catalog;
-use crate::dead_letters::DeadLetters;
-use crate::entry::{Entry, ROW_BYTES, new_entry, row_of};
+use crate::bodies::{is_same_body, memory_bytes};
+use crate::entry::{Entry, ROW_BYTES, new_entry};
 use crate::handlers::availability::availability_handler;
-use crate::jobs::{Fate, Jobs};
-use crate::journal::{Detail, Journal, Note};
+use crate::jobs::Fate;
+use crate::journal::{Detail, Note};
 use crate::limits::CHANGES_PER_WRITE_SET;
-use crate::queues::{Known, Queues};
+use crate::queues::Known;
 use crate::transactions::PendingReport;
 
 handler! {
     MessageHandler, message_handler! in messages;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-    }
+    reads { catalog }
+    writes { journal, bodies, queues, jobs, dead_letters }
 }
 
 /// A message that was taken away.
@@ -81,12 +71,8 @@ impl MessageHandler<'_> {
             self.dead_letters.supervise(self.queues, queue);
         }
         if let Some(message) = message {
-            self.bodies.insert(
-                sequence,
-                &entry,
-                message,
-                self.queues.backlog(queue, sequence),
-            );
+            let backlog = self.queues.backlog(queue, sequence);
+            self.bodies.insert(sequence, &entry, message, backlog);
         }
     }
 
@@ -112,16 +98,14 @@ impl MessageHandler<'_> {
         let removed = self.take_off(queue, sequence)?;
         self.journal.count_left();
         if let Some(job) = self.jobs.let_go(queue, sequence) {
-            let definition = self.queues.get(queue).and_then(|q| q.definition());
+            let definition = self.queues.definition(queue);
             let is_sent = definition.is_some_and(|d| d.usage == Usage::Transmission);
-            self.jobs.tell(
-                job,
-                if is_sent {
-                    Fate::Forwarded
-                } else {
-                    Fate::Consumed
-                },
-            );
+            let fate = if is_sent {
+                Fate::Forwarded
+            } else {
+                Fate::Consumed
+            };
+            self.jobs.tell(job, fate);
         }
         Some(removed)
     }
@@ -136,6 +120,31 @@ impl MessageHandler<'_> {
         Some(Removed { entry, message })
     }
 
+    /// Takes a message off its queue for good, and returns it with its entry for the message log.
+    pub(crate) fn remove_logged(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        reason: AccountReason,
+        who: &str,
+    ) -> Option<(Removed, Note)> {
+        let from = self.queues.get(queue)?.name().clone();
+        self.jobs.left(queue, sequence, Fate::Gone);
+        let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
+        let removed = self.take_off(queue, sequence)?;
+        let note = Note {
+            message_id: removed.entry.message_id,
+            from,
+            to: None,
+            reason,
+            who: who.to_owned(),
+            cause_hash: 0,
+            durable: removed.entry.is_persistent() || is_logged,
+            detail: Detail::removal(None),
+        };
+        Some((removed, note))
+    }
+
     /// Takes messages away that nobody got: expired, cleared. One write set, with an account entry for each, and with the changes
     /// that belong to it.
     pub(crate) fn take_away(
@@ -148,26 +157,11 @@ impl MessageHandler<'_> {
     ) -> Position {
         let mut notes = Vec::with_capacity(messages.len());
         for &(queue, sequence) in messages {
-            let Some(name) = self.queues.get(queue).map(|q| q.name().clone()) else {
-                continue;
-            };
-            self.jobs.left(queue, sequence, Fate::Gone);
-            let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
-            let Some(Removed { entry, .. }) = self.take_off(queue, sequence) else {
-                continue;
-            };
-            self.bodies
-                .changes_of_removal(queue, sequence, &entry, &mut changes);
-            notes.push(Note {
-                message_id: entry.message_id,
-                from: name,
-                to: None,
-                reason: *reason,
-                who: who.to_owned(),
-                cause_hash: 0,
-                durable: entry.is_persistent() || is_logged,
-                detail: Detail::removal(None),
-            });
+            if let Some((removed, note)) = self.remove_logged(queue, sequence, *reason, who) {
+                self.bodies
+                    .changes_of_removal(queue, sequence, &removed.entry, &mut changes);
+                notes.push(note);
+            }
         }
         self.queues.label_notes(self.catalog, &mut notes);
         let entries = self.journal.account_entries(step.now, notes, &mut changes);
@@ -191,12 +185,8 @@ impl MessageHandler<'_> {
         let sequence = self.journal.next_sequence();
         let entry = new_entry(&message, sequence, State::Available);
         let mut changes = Vec::new();
-        if entry.is_persistent() {
-            let row = row_of(&message, entry.body);
-            let body = Some(message.body.clone());
-            self.queues
-                .changes_of_put(queue, sequence, row, body, &mut changes);
-        }
+        self.queues
+            .store(queue, sequence, &entry, &message, &mut changes);
         let position = self.journal.write_any(step, changes).max(after);
         self.queues.count_put(queue, step.now);
         self.insert_shown(queue, sequence, entry, Arc::new(message), position);

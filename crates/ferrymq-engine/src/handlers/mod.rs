@@ -35,6 +35,27 @@ pub(crate) mod subscriptions;
 pub(crate) mod transmit;
 pub(crate) mod triggers;
 
+/// The type of each component, under the name of its field.
+pub(crate) mod components {
+    pub(crate) use crate::adoption::Adoption as adoption;
+    pub(crate) use crate::bodies::Bodies as bodies;
+    pub(crate) use crate::catalog::Catalog as catalog;
+    pub(crate) use crate::channels::Channels as channels;
+    pub(crate) use crate::connections::Connections as connections;
+    pub(crate) use crate::dead_letters::DeadLetters as dead_letters;
+    pub(crate) use crate::events::Events as events;
+    pub(crate) use crate::forwarding::Forwarding as forwarding;
+    pub(crate) use crate::jobs::Jobs as jobs;
+    pub(crate) use crate::journal::Journal as journal;
+    pub(crate) use crate::queries::Queries as queries;
+    pub(crate) use crate::queues::Queues as queues;
+    pub(crate) use crate::redistribution::Redistribution as redistribution;
+    pub(crate) use crate::requests::Requests as requests;
+    pub(crate) use crate::routes::Routes as routes;
+    pub(crate) use crate::topics::Topics as topics;
+    pub(crate) use crate::transactions::Transactions as transactions;
+}
+
 /// Declares a handler: a struct of references to components, and a macro that borrows them.
 ///
 /// `put_handler!(self)` builds a `PutHandler` from the fields of the engine or of another handler.
@@ -42,12 +63,12 @@ pub(crate) mod triggers;
 macro_rules! handler {
     (
         $handler:ident, $borrow:ident! in $module:ident;
-        reads { $($read:ident: $read_type:ty,)* }
-        writes { $($write:ident: $write_type:ty,)* }
+        reads { $($read:ident),* }
+        writes { $($write:ident),* }
     ) => {
         pub(crate) struct $handler<'a> {
-            $(pub(crate) $read: &'a $read_type,)*
-            $(pub(crate) $write: &'a mut $write_type,)*
+            $(pub(crate) $read: &'a $crate::handlers::components::$read,)*
+            $(pub(crate) $write: &'a mut $crate::handlers::components::$write,)*
         }
 
         macro_rules! $borrow {

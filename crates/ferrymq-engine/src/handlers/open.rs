@@ -11,29 +11,17 @@ use super::handler;
 use crate::api::{
     Answer, ConnectionId, Failure, HandleId, InputUse, ObjectName, OpenOptions, Opened, Reply, Step,
 };
-use crate::catalog::{Catalog, NameFormat};
-use crate::connections::{Bound, Connections, QueueUse, check_open};
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
+use crate::catalog::NameFormat;
+use crate::connections::{Bound, QueueUse, check_open};
 use crate::handlers::provisioning::provisioning_handler;
-use crate::journal::Journal;
-use crate::queues::{Cause, Queues};
-use crate::routes::{Routes, Wish};
-use crate::topics::{Topics, topic_of_alias};
+use crate::queues::Cause;
+use crate::routes::Wish;
+use crate::topics::topic_of_alias;
 
 handler! {
     OpenHandler, open_handler! in open;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        topics: Topics,
-        dead_letters: DeadLetters,
-        events: Events,
-    }
+    writes { catalog, journal, queues, routes, connections, topics, dead_letters, events }
 }
 
 impl OpenHandler<'_> {

@@ -8,33 +8,12 @@ use crate::api::{
     BrowseStep, Class, ConnectionId, Context, HandleId, Object, ObjectName, Put, Request,
     RequestId, Source,
 };
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::forwarding::{Forwarding, PutTarget, Resource, Verdict};
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::redistribution::Redistribution;
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::forwarding::{PutTarget, Resource, Verdict};
 
 handler! {
     ParkingHandler, parking_handler! in parking;
-    reads {
-        catalog: Catalog,
-        journal: Journal,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        channels: Channels,
-        topics: Topics,
-        redistribution: Redistribution,
-    }
-    writes {
-        forwarding: Forwarding,
-    }
+    reads { catalog, journal, queues, routes, connections, transactions, channels, topics, redistribution }
+    writes { forwarding }
 }
 
 impl ParkingHandler<'_> {

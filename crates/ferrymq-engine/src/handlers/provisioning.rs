@@ -11,21 +11,14 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{ConnectionId, FALLBACK_QUEUE, Failure, HandleId, Step};
-use crate::catalog::{Catalog, ID_BIT, NameFormat};
-use crate::dead_letters::DeadLetters;
+use crate::catalog::{ID_BIT, NameFormat};
 use crate::events::Events;
-use crate::journal::Journal;
-use crate::queues::{Cause, Queues};
+use crate::queues::Cause;
 
 handler! {
     ProvisioningHandler, provisioning_handler! in provisioning;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        queues: Queues,
-        dead_letters: DeadLetters,
-    }
+    writes { catalog, journal, queues, dead_letters }
 }
 
 /// Most characters in front of the `*` of a name, so that there is room for the characters that are generated.
@@ -54,10 +47,7 @@ impl ProvisioningHandler<'_> {
         if model.template.usage == Usage::Transmission {
             return Err(ReasonCode::OBJECT_TYPE_ERROR.into());
         }
-        let is_temporary = match model.template.definition_type {
-            DefinitionType::TemporaryDynamic => true,
-            DefinitionType::PermanentDynamic | DefinitionType::Predefined => false,
-        };
+        let is_temporary = model.template.definition_type == DefinitionType::TemporaryDynamic;
         if self.catalog.is_dynamic_limit_reached(asked) {
             return Err(ReasonCode::RESOURCE_PROBLEM.into());
         }
@@ -269,7 +259,7 @@ impl ProvisioningHandler<'_> {
 
     /// Applies the current policies and rules to a queue. Its delayed messages keep their times.
     pub(crate) fn adopt_policy(&mut self, id: ObjectId) {
-        let Some(definition) = self.queues.get(id).and_then(|q| q.definition()) else {
+        let Some(definition) = self.queues.definition(id) else {
             return;
         };
         let attended = self.dead_letters.attends(self.catalog.qmgr(), definition);

@@ -4,38 +4,15 @@
 use ferrymq_types::{Position, ReasonCode, Timestamp};
 
 use super::handler;
-use crate::adoption::Adoption;
 use crate::api::{ConnectionId, Reply, RequestId, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
 use crate::handlers::status::status_handler;
-use crate::journal::Journal;
-use crate::queries::{Pass, Queries, Query, Running};
-use crate::queues::Queues;
-use crate::redistribution::Redistribution;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::queries::{Pass, Query, Running};
 use crate::work::BTreeSet;
 
 handler! {
     QueryHandler, query_handler! in queries;
-    reads {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        connections: Connections,
-        transactions: Transactions,
-        redistribution: Redistribution,
-        adoption: Adoption,
-    }
-    writes {
-        queues: Queues,
-        topics: Topics,
-        dead_letters: DeadLetters,
-        queries: Queries,
-    }
+    reads { catalog, journal, bodies, connections, transactions, redistribution, adoption }
+    writes { queues, topics, dead_letters, queries }
 }
 
 impl QueryHandler<'_> {

@@ -4,23 +4,15 @@ use ferrymq_types::{ObjectId, Position, ReasonCode, UnitOfWorkId};
 
 use super::handler;
 use crate::api::{Answer, ConnectionId, Cursor, Failure, HandleId, Reply, RequestId, State, Step};
-use crate::bodies::Bodies;
-use crate::connections::{BrowseLock, Connections};
-use crate::dead_letters::DeadLetters;
+use crate::connections::BrowseLock;
 use crate::handlers::availability::availability_handler;
-use crate::queues::{Cause, Queues};
-use crate::requests::{Pending, PendingGet, Reader, Requests};
+use crate::queues::Cause;
+use crate::requests::{Pending, PendingGet, Reader};
 
 handler! {
     ReaderHandler, reader_handler! in readers;
     reads {}
-    writes {
-        bodies: Bodies,
-        queues: Queues,
-        connections: Connections,
-        dead_letters: DeadLetters,
-        requests: Requests,
-    }
+    writes { bodies, queues, connections, dead_letters, requests }
 }
 
 impl ReaderHandler<'_> {

@@ -4,47 +4,19 @@ use ferrymq_types::{Position, ReasonCode};
 
 use super::handler;
 use crate::api::{Answer, AttributedCause, ConnectionId, Failure, Reply, Step, request};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
 use crate::entry::ROW_BYTES;
-use crate::events::Events;
-use crate::forwarding::Forwarding;
 use crate::handlers::backout::backout_handler;
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::delivery::delivery_handler;
 use crate::handlers::intake::intake_handler;
 use crate::handlers::put::Names;
-use crate::jobs::Jobs;
-use crate::journal::{Detail, Journal, Note};
-use crate::queues::Queues;
-use crate::redistribution::Redistribution;
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::journal::{Detail, Note};
 
 handler! {
     ReceiverHandler, receiver_handler! in receiver;
     reads {}
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        channels: Channels,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
-        forwarding: Forwarding,
+        catalog, journal, bodies, queues, routes, connections, transactions, channels, topics, jobs, dead_letters, events, requests, redistribution, forwarding
     }
 }
 

@@ -4,35 +4,19 @@ use ferrymq_objects::{Channel, QueueManager};
 use ferrymq_types::{ChannelName, ObjectId, Position, QueueName, ReasonCode};
 
 use super::handler;
+use crate::api::request::SettleSender;
 use crate::api::{Answer, ConnectionId, Failure, Reply, RequestId, Resolution, State, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::{Channels, PartnerState, Settled};
-use crate::dead_letters::DeadLetters;
+use crate::channels::Settled;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::messages::message_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, ChannelCause, Queues, Watched};
-use crate::requests::{Pending, Requests, SenderGet};
-use crate::routes::Routes;
+use crate::queues::{Cause, ChannelCause, Watched};
+use crate::requests::{Pending, SenderGet};
 use crate::work::BTreeSet;
 
 handler! {
     SenderHandler, sender_handler! in sender;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        channels: Channels,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        requests: Requests,
-    }
+    reads { catalog }
+    writes { journal, bodies, queues, routes, channels, jobs, dead_letters, requests }
 }
 
 impl SenderHandler<'_> {
@@ -115,7 +99,7 @@ impl SenderHandler<'_> {
 
     /// Gives back what was chosen and not answered.
     pub(crate) fn give_back(&mut self, p: &SenderGet) {
-        self.channels.set_waiting(&p.channel, None);
+        self.channels.set_waiting(&p.request.channel, None);
         for chosen in &p.chosen {
             if self
                 .queues
@@ -144,7 +128,7 @@ impl SenderHandler<'_> {
         step: &mut Step<'_>,
         connection: ConnectionId,
         channel: &ChannelName,
-        s: PartnerState,
+        s: SettleSender,
     ) -> Answer {
         let settled = self.channels.settle(connection, channel, s)?;
         self.leave(step, channel, settled);

@@ -7,32 +7,18 @@ use ferrymq_types::{DeadLetterHeader, Message, ObjectId, Persistence, ReasonCode
 
 use super::handler;
 use crate::api::{Event, State, Step};
-use crate::bodies::{Bodies, memory_bytes};
-use crate::catalog::Catalog;
-use crate::dead_letters::{DeadLetters, record_long_destination};
+use crate::bodies::memory_bytes;
+use crate::dead_letters::record_long_destination;
 use crate::entry::new_entry;
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::routing_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, Fired, Queues};
-use crate::routes::Routes;
-use crate::transactions::{PendingTrigger, Transactions};
+use crate::queues::{Cause, Fired};
+use crate::transactions::PendingTrigger;
 
 handler! {
     TriggerHandler, trigger_handler! in triggers;
-    reads {
-        catalog: Catalog,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        transactions: Transactions,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-    }
+    reads { catalog }
+    writes { journal, bodies, queues, routes, transactions, jobs, dead_letters }
 }
 
 impl TriggerHandler<'_> {

@@ -2,6 +2,8 @@
 
 use ferrymq_types::{Change, JobRow, JobState, ObjectId, Position, Sequence, Timestamp};
 
+use crate::api::{Answer, Reply, Step};
+use crate::journal::Journal;
 use crate::limits::{JOB_GATE_WINDOW, SELECTION_ROWS_MAX};
 
 /// The factor by which batches grow after the last canary batch.
@@ -23,11 +25,11 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) fn new(row: JobRow, position: Position) -> Self {
+    pub(super) fn new(row: JobRow) -> Self {
         Self {
             due: row.state.is_active().then_some(Timestamp::ZERO),
             row,
-            position,
+            position: Position::ZERO,
             busy: false,
             dirty: false,
             undone: (ObjectId::ZERO, Sequence::ZERO),
@@ -67,41 +69,32 @@ impl Job {
 
     /// How many of the present batch may still go.
     pub(super) fn group(&self) -> Option<u64> {
-        let [moved, ..] = self.row.progress.before;
-        Some(
-            self.batch_size()?
-                .saturating_sub(self.row.progress.moved.saturating_sub(moved)),
+        let moved = (self.row.progress.moved).saturating_sub(self.row.progress.before[0]);
+        Some(self.batch_size()?.saturating_sub(moved))
+    }
+
+    /// How many messages were consumed, and how many died, since the present batch began.
+    pub(super) fn outcomes(&self) -> (u64, u64) {
+        let progress = &self.row.progress;
+        let [_, consumed, died] = progress.before;
+        (
+            progress.consumed.saturating_sub(consumed),
+            progress.died.saturating_sub(died),
         )
     }
 
     /// Whether the present batch fails the gate even if all its remaining messages are consumed.
     pub(super) fn has_failed(&self) -> bool {
-        let progress = &self.row.progress;
-        let [_, consumed, died] = progress.before;
-        let died = progress.died.saturating_sub(died);
-        let unsent = self
-            .group()
-            .filter(|_| self.row.state != JobState::Done)
-            .unwrap_or(0);
-        let all = progress
-            .consumed
-            .saturating_sub(consumed)
-            .saturating_add(died)
-            .saturating_add(progress.outstanding())
-            .saturating_add(unsent);
-        died.saturating_mul(100) > all.saturating_mul(self.row.order.gate.into())
+        let unsent = self.group().filter(|_| self.row.state != JobState::Done);
+        let outstanding = self.row.progress.outstanding();
+        self.fails_gate(outstanding.saturating_add(unsent.unwrap_or(0)))
     }
 
-    /// Whether too many of those died whose fate is known since the present group began.
-    pub(super) fn is_gate_closed(&self) -> bool {
-        let progress = &self.row.progress;
-        let [_, consumed, died] = progress.before;
-        let died = progress.died.saturating_sub(died);
-        let known = progress
-            .consumed
-            .saturating_sub(consumed)
-            .saturating_add(died);
-        died.saturating_mul(100) > known.saturating_mul(self.row.order.gate.into())
+    /// Whether too many of the present batch have died, if `more` of its messages are yet consumed.
+    pub(super) fn fails_gate(&self, more: u64) -> bool {
+        let (consumed, died) = self.outcomes();
+        let all = consumed.saturating_add(died).saturating_add(more);
+        died.saturating_mul(100) > all.saturating_mul(self.row.order.gate.into())
     }
 
     /// The next group begins.
@@ -118,5 +111,16 @@ impl Job {
 
     pub(super) fn change(&self) -> Change {
         Change::SetJob(Box::new(self.row.clone()))
+    }
+
+    /// Stores the job as it is.
+    pub(super) fn store(&mut self, journal: &mut Journal, step: &mut Step<'_>) -> Position {
+        self.dirty = false;
+        self.position = journal.write(step, vec![self.change()]);
+        self.position
+    }
+
+    pub(super) fn reply(&self) -> Answer {
+        Ok((self.position, Reply::Job(Box::new(self.row.clone()))))
     }
 }

@@ -21,9 +21,10 @@ use ferrymq_types::{
 };
 
 use crate::api::{
-    Answer, Event, Failure, JobControl, Move, MoveFilter, MoveTo, MovedPage, Reply, State, Step,
+    Answer, Event, Failure, JobControl, Move, MoveFilter, MoveTo, MovedPage, Reply, Step,
 };
 use crate::catalog::Catalog;
+use crate::entry::Entry;
 use crate::journal::Journal;
 use crate::limits::{JOB_GATE_WINDOW, JOB_PAUSE, JOBS_MAX, SELECTION_ROWS_MAX};
 use crate::queues::Queues;
@@ -88,7 +89,7 @@ impl Jobs {
     /// A job that is stored.
     pub(crate) fn recover(&mut self, row: JobRow) {
         self.last = self.last.max(row.id);
-        self.jobs.insert(row.id, Job::new(row, Position::ZERO));
+        self.jobs.insert(row.id, Job::new(row));
     }
 
     pub(crate) fn has_canary(&self, job: u32) -> bool {
@@ -213,9 +214,7 @@ impl Jobs {
             (JobControl::Start, Running | Watching)
             | (JobControl::Pause, Paused)
             | (JobControl::Cancel, Cancelled)
-            | (JobControl::Undo, Undoing | Undone) => {
-                return Ok((job.position, Reply::Job(Box::new(job.row.clone()))));
-            }
+            | (JobControl::Undo, Undoing | Undone) => return job.reply(),
             (JobControl::Start, Done | Cancelled | Undoing | Undone)
             | (JobControl::Pause, Planned | Done | Cancelled | Stopped | Undoing | Undone)
             | (JobControl::Cancel, Done | Undoing | Undone)
@@ -228,15 +227,14 @@ impl Jobs {
             let is_at_work =
                 |other: &Job| other.row.state.is_active() && other.row.order.from == *from;
             if let Some(other) = self.jobs.values().find(|other| is_at_work(other)) {
-                return Err(Failure::of(
-                    ReasonCode::OBJECT_IN_USE,
-                    &format!("job {}", other.row.id),
-                ));
+                let other = format!("job {}", other.row.id);
+                return Err(Failure::of(ReasonCode::OBJECT_IN_USE, &other));
             }
         }
-        let Some(job) = self.jobs.get_mut(&id) else {
-            return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
-        };
+        let job = self
+            .jobs
+            .get_mut(&id)
+            .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         match next {
             Running => {
                 job.row.state = Running;
@@ -259,12 +257,8 @@ impl Jobs {
                 job.due = None;
             }
         }
-        let (change, row) = (job.change(), job.row.clone());
-        let position = journal.write(step, vec![change]);
-        if let Some(job) = self.jobs.get_mut(&id) {
-            (job.position, job.dirty) = (position, false);
-        }
-        Ok((position, Reply::Job(Box::new(row))))
+        job.store(journal, step);
+        job.reply()
     }
 
     /// Stores what became of messages since a while.
@@ -303,18 +297,16 @@ impl Jobs {
                     return JobWork::Wait;
                 }
                 // A batch that only expired or was cleared proves nothing: the next one is no larger.
+                let (consumed, died) = job.outcomes();
                 let progress = &mut job.row.progress;
-                let [_, consumed, died] = progress.before;
                 if progress.forwarded > 0
-                    && (progress.consumed, progress.died) == (consumed, died)
+                    && (consumed, died) == (0, 0)
                     && catalog.qmgr().attributes.uniform_cluster().is_some()
                 {
                     // The batch has moved to a consumer on another member, where its outcome cannot be observed.
                     return JobWork::Stop(ReasonCode::OPTION_NOT_VALID_FOR_TYPE);
                 }
-                progress.stage = progress
-                    .stage
-                    .saturating_add((progress.consumed > consumed).into());
+                progress.stage = progress.stage.saturating_add((consumed > 0).into());
                 job.begin_group();
                 job.row.state = JobState::Running;
             }
@@ -330,14 +322,9 @@ impl Jobs {
             job.due = Some(now.saturating_add(JOB_PAUSE));
             return JobWork::Wait;
         }
-        let progress = &job.row.progress;
-        let [_, consumed, died] = progress.before;
-        let known = progress
-            .consumed
-            .saturating_add(progress.died)
-            .saturating_sub(consumed.saturating_add(died));
-        if job.group().is_none() && known >= JOB_GATE_WINDOW {
-            if job.is_gate_closed() {
+        let (consumed, died) = job.outcomes();
+        if job.group().is_none() && consumed.saturating_add(died) >= JOB_GATE_WINDOW {
+            if job.fails_gate(0) {
                 return JobWork::Stop(ReasonCode::TOO_MANY_DIED);
             }
             job.begin_group();
@@ -434,11 +421,7 @@ impl Jobs {
         job.busy = false;
         job.row.progress.reason = reason;
         job.end(step.now, JobState::Stopped);
-        let change = job.change();
-        let position = journal.write(step, vec![change]);
-        if let Some(job) = self.jobs.get_mut(&id) {
-            job.position = position;
-        }
+        let position = job.store(journal, step);
         let event = Event::JobStopped { job: id, reason };
         step.report(position, event);
     }
@@ -463,10 +446,9 @@ impl Jobs {
             },
             created: step.now,
         };
-        let job = Job::new(row.clone(), Position::ZERO);
-        let position = journal.write(step, vec![job.change()]);
-        self.jobs.insert(row.id, Job { position, ..job });
-        Ok((position, Reply::Job(Box::new(row))))
+        let job = self.jobs.entry(row.id).or_insert(Job::new(row));
+        job.store(journal, step);
+        job.reply()
     }
 
     /// Stores progress if that is due, and returns the jobs that have work to do.
@@ -496,16 +478,8 @@ impl Jobs {
             }
             next = Some(*place);
             let (queue, sequence) = *place;
-            let is_free = || {
-                let entry = queues.entry(queue, sequence);
-                entry.is_some_and(|entry| {
-                    matches!(
-                        entry.state,
-                        State::Available | State::Delayed | State::Poison
-                    )
-                })
-            };
-            if *job == id && is_free() {
+            let is_free = |entry: Entry| entry.state.is_free();
+            if *job == id && queues.entry(queue, sequence).is_some_and(is_free) {
                 found.push(*place);
             }
         }
@@ -528,19 +502,15 @@ impl Jobs {
                 job.undone = next;
                 job.due = Some(Timestamp::ZERO);
             }
-            None => job.end(step.now, JobState::Undone),
-        }
-        if next.is_none() {
-            let change = job.change();
-            let position = journal.write(step, vec![change]);
-            if let Some(job) = self.jobs.get_mut(&id) {
-                job.position = position;
+            None => {
+                job.end(step.now, JobState::Undone);
+                job.store(journal, step);
             }
         }
     }
 
-    pub(crate) fn author(&self, job: u32) -> Option<String> {
-        self.jobs.get(&job).map(|job| job.row.order.who.clone())
+    pub(crate) fn author(&self, job: u32) -> &str {
+        self.jobs.get(&job).map_or("", |job| &job.row.order.who)
     }
 
     pub(crate) fn count_undone(&mut self, job: u32) {

@@ -18,14 +18,6 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    fn enter(&mut self) {
-        self.entered = self.entered.saturating_add(1);
-    }
-
-    pub(crate) fn leave(&mut self) {
-        self.left = self.left.saturating_add(1);
-    }
-
     /// An entry was added to the message log.
     pub(super) fn log(&mut self, reason: AccountReason, is_removal: bool) {
         self.accounted = self.accounted.saturating_add(is_removal.into());
@@ -61,10 +53,10 @@ impl Journal {
     }
 
     pub(crate) fn count_entered(&mut self) {
-        self.ledger.enter();
+        self.ledger.entered = self.ledger.entered.saturating_add(1);
     }
 
     pub(crate) fn count_left(&mut self) {
-        self.ledger.leave();
+        self.ledger.left = self.ledger.left.saturating_add(1);
     }
 }

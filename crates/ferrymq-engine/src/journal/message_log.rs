@@ -1,5 +1,6 @@
 //! The account: what left a queue by another way than a committed get (invariant V2).
 
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -123,15 +124,6 @@ impl Detail {
 }
 
 impl Account {
-    pub(crate) fn recover(&mut self, entry: AccountEntry) {
-        self.last = self.last.max(entry.number);
-        self.keep(Accounted {
-            entry: Arc::new(entry),
-            position: Position::ZERO,
-            written: true,
-        });
-    }
-
     fn keep(&mut self, accounted: Accounted) {
         let number = accounted.entry.number;
         let numbers = self
@@ -177,13 +169,6 @@ impl Account {
         described.collect()
     }
 
-    /// Whether a message with this id was imported after `time`.
-    pub(crate) fn is_imported_after(&self, id: MessageId, time: Timestamp) -> bool {
-        let last = self.imports.range((id, 0)..=(id, u64::MAX)).next_back();
-        last.and_then(|(_, number)| self.entries.get(number))
-            .is_some_and(|import| import.entry.time > time)
-    }
-
     /// The queues to which an operation moved messages.
     fn targets_of(&self, operation: u64) -> BTreeSet<&str> {
         let entries = self.entries.values().map(|accounted| &accounted.entry);
@@ -203,12 +188,6 @@ impl Account {
         later
             .filter(move |(_, it)| it.written && it.entry.operation == Some(operation))
             .map(|(_, it)| &*it.entry)
-    }
-
-    /// The number of the last stored entry, and its write set.
-    pub(super) fn last_stored(&self) -> (u64, Position) {
-        let last = self.entries.values().rev().find(|it| it.written);
-        last.map_or((0, Position::ZERO), |it| (it.entry.number, it.position))
     }
 
     pub(super) fn take_forgotten(&mut self, changes: &mut Vec<Change>) {
@@ -282,18 +261,11 @@ impl Journal {
     ) -> (Position, Reply) {
         let mut position = Position::ZERO;
         let mut page = Vec::new();
-        if let Some(first) = after.checked_add(1) {
-            for accounted in self
-                .account
-                .entries
-                .range(first..)
-                .map(|(_, a)| a)
-                .filter(|a| a.entry.time >= since)
-                .take(limit as usize)
-            {
-                position = position.max(accounted.position);
-                page.push(Arc::clone(&accounted.entry));
-            }
+        let later = self.account.entries.range((Excluded(after), Unbounded));
+        let recent = later.filter(|(_, it)| it.entry.time >= since);
+        for (_, accounted) in recent.take(limit as usize) {
+            position = position.max(accounted.position);
+            page.push(Arc::clone(&accounted.entry));
         }
         (position, Reply::Account(page))
     }
@@ -309,12 +281,26 @@ impl Journal {
         names.filter(|name| catalog.local(name).is_ok()).collect()
     }
 
+    /// Whether a message with this id was imported after `time`.
     pub(crate) fn is_imported_after(&self, id: MessageId, time: Timestamp) -> bool {
-        self.account.is_imported_after(id, time)
+        let mut imports = self.account.imports.range((id, 0)..=(id, u64::MAX));
+        let last = (imports.next_back()).and_then(|(_, number)| self.account.entries.get(number));
+        last.is_some_and(|import| import.entry.time > time)
+    }
+
+    /// The number of the last stored entry, and its write set.
+    pub(crate) fn last_stored_entry(&self) -> (u64, Position) {
+        let last = self.account.entries.values().rev().find(|it| it.written);
+        last.map_or((0, Position::ZERO), |it| (it.entry.number, it.position))
     }
 
     pub(crate) fn recover_account(&mut self, entry: AccountEntry) {
-        self.account.recover(entry);
+        self.account.last = self.account.last.max(entry.number);
+        self.account.keep(Accounted {
+            entry: Arc::new(entry),
+            position: Position::ZERO,
+            written: true,
+        });
     }
 }
 

@@ -56,19 +56,12 @@ pub(crate) struct Counters {
     message_id: u64,
 }
 
-impl Counters {
-    /// Whether numbers were used that the journal does not know of.
-    pub(crate) const fn is_beyond_reserved(&self) -> bool {
-        self.sequence > self.reserved_sequence
-    }
-}
-
 impl Journal {
     /// Appends a write set: with the counters, where numbers beyond the reserved ones are used, and the deletion of what is
     /// past its time.
     pub(crate) fn write(&mut self, step: &mut Step<'_>, mut changes: Vec<Change>) -> Position {
-        let c = &mut self.counters;
-        if c.is_beyond_reserved() {
+        if self.is_beyond_reserved() {
+            let c = &mut self.counters;
             c.reserved_at = self.position.next();
             c.reserved_sequence = c.sequence.saturating_add(COUNTER_BLOCK);
             changes.push(Change::SetCounters {
@@ -133,6 +126,6 @@ impl Journal {
 
     /// Whether sequence numbers are in use that no write set has reserved.
     pub(crate) const fn is_beyond_reserved(&self) -> bool {
-        self.counters.is_beyond_reserved()
+        self.counters.sequence > self.counters.reserved_sequence
     }
 }

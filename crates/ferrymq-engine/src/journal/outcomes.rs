@@ -53,37 +53,6 @@ impl Outcomes {
             .map(|(_, outcome)| outcome)
     }
 
-    /// Whether a commit at or after `time` would still be on record.
-    fn is_complete_since(&self, time: Timestamp) -> bool {
-        time > self.horizon
-    }
-
-    /// The stored ids that belong to no user.
-    fn unscoped(&self) -> BTreeSet<UnitOfWorkId> {
-        let stored = self.by_id.values().filter(|outcome| outcome.written);
-        stored
-            .map(|outcome| outcome.row.id)
-            .filter(|id| ScopedId::of(*id).is_none())
-            .collect()
-    }
-
-    /// The queue manager starts.
-    pub(crate) fn start(&mut self, now: Timestamp) {
-        self.started = now;
-        // Earlier runs stored the horizon, or forgot in order of age and nothing younger than `OUTCOME_KEPT`.
-        let oldest = self.retention.oldest().map_or(now, |(time, _)| time);
-        self.horizon = self.horizon.max(oldest.min(earlier(now, OUTCOME_KEPT)));
-    }
-
-    pub(super) fn recover(&mut self, row: UnitOfWorkRow) {
-        if row.id == HORIZON_ROW {
-            self.horizon = self.horizon.max(row.time);
-            return;
-        }
-        self.retention.recover((row.time, row.id));
-        self.insert(row, Position::ZERO, true);
-    }
-
     fn insert(&mut self, row: UnitOfWorkRow, position: Position, written: bool) {
         self.by_id.insert(
             row.id,
@@ -121,13 +90,6 @@ impl Outcomes {
         {
             self.forgotten.push(id);
         }
-    }
-
-    /// When old ones are to be looked for.
-    pub(crate) fn due(&self) -> Option<Timestamp> {
-        let (oldest, _) = self.retention.oldest()?;
-        let due = oldest.max(self.started).saturating_add(OUTCOME_KEPT);
-        Some(due.max(self.scanned.saturating_add(OUTCOME_SCAN_INTERVAL)))
     }
 
     const fn horizon_change(&self) -> Change {
@@ -238,7 +200,7 @@ impl Journal {
 
     /// Forgets what is past its time, with a write set for what has rows.
     pub(crate) fn forget_outcomes(&mut self, step: &mut Step<'_>) {
-        let Some(due) = self.outcomes.due().filter(|due| *due <= step.now) else {
+        let Some(due) = self.next_tick().filter(|due| *due <= step.now) else {
             return;
         };
         if due.saturating_add(OUTCOME_SCAN_INTERVAL) < step.now {
@@ -279,20 +241,39 @@ impl Journal {
         self.outcomes.get(id)
     }
 
+    /// When old outcomes are to be looked for.
     pub(crate) fn next_tick(&self) -> Option<Timestamp> {
-        self.outcomes.due()
+        let outcomes = &self.outcomes;
+        let (oldest, _) = outcomes.retention.oldest()?;
+        let due = oldest.max(outcomes.started).saturating_add(OUTCOME_KEPT);
+        Some(due.max(outcomes.scanned.saturating_add(OUTCOME_SCAN_INTERVAL)))
+    }
+
+    pub(crate) fn recover_outcome(&mut self, row: UnitOfWorkRow) {
+        if row.id == HORIZON_ROW {
+            return self.raise_horizon(row.time);
+        }
+        self.outcomes.retention.recover((row.time, row.id));
+        self.outcomes.insert(row, Position::ZERO, true);
     }
 
     /// Keeps every outcome for its full time from `now`.
     pub(crate) fn restart_retention(&mut self, now: Timestamp) {
-        self.outcomes.start(now);
+        self.outcomes.started = now;
+        // Earlier runs stored the horizon, or forgot in order of age and nothing younger than `OUTCOME_KEPT`.
+        let oldest = self.outcomes.retention.oldest().map_or(now, |it| it.0);
+        self.raise_horizon(oldest.min(earlier(now, OUTCOME_KEPT)));
     }
 
+    /// The stored ids that belong to no user.
     pub(crate) fn unscoped_outcomes(&self) -> BTreeSet<UnitOfWorkId> {
-        self.outcomes.unscoped()
+        let stored = self.outcomes.by_id.values().filter(|it| it.written);
+        let ids = stored.map(|it| it.row.id);
+        ids.filter(|id| ScopedId::of(*id).is_none()).collect()
     }
 
+    /// Whether a commit at or after `time` would still be on record.
     pub(crate) fn has_all_outcomes_since(&self, time: Timestamp) -> bool {
-        self.outcomes.is_complete_since(time)
+        time > self.outcomes.horizon
     }
 }

@@ -1,6 +1,6 @@
 //! Restores the position, the counters and the outcomes.
 
-use ferrymq_types::{BodyId, Epoch, Position, Sequence, UnitOfWorkRow};
+use ferrymq_types::{BodyId, Epoch, Position, Sequence};
 
 use super::Journal;
 use crate::limits::Limits;
@@ -30,9 +30,5 @@ impl Journal {
         let counters = &mut self.counters;
         let reserved = sequence.get().min(body.get());
         counters.reserved_sequence = counters.reserved_sequence.max(reserved);
-    }
-
-    pub(crate) fn recover_outcome(&mut self, row: UnitOfWorkRow) {
-        self.outcomes.recover(row);
     }
 }

@@ -44,11 +44,6 @@ impl Journal {
         operation.log_number.is_some() && owner != Some(&connection)
     }
 
-    /// The number of the last stored log entry, and its write set.
-    pub(crate) fn last_stored_entry(&self) -> (u64, Position) {
-        self.account.last_stored()
-    }
-
     pub(crate) fn forget_operations(&mut self, connection: ConnectionId) {
         self.operations.retain(|_, owner| *owner != connection);
     }

@@ -1,6 +1,6 @@
 //! Whether a queue may be read, sent from, cleared, or used as a target.
 
-use ferrymq_objects::{DefaultInputUse, DefinitionType, Enabled, LocalQueue, Queue, Usage};
+use ferrymq_objects::{DefaultInputUse, DefinitionType, Enabled, LocalQueue, Usage};
 use ferrymq_types::{HomeKey, ObjectId, QueueName, ReasonCode};
 
 use super::Queues;
@@ -70,22 +70,18 @@ impl Queues {
 
     /// A queue with `NOSHARE` is used by one at a time, whatever was asked for; `DEFSOPT` says what the default is.
     pub(crate) fn actual_use(&self, queue: Option<ObjectId>, input: InputUse) -> InputUse {
-        let definition = queue
-            .and_then(|id| self.by_id.get(&id))
-            .and_then(|q| q.definition.as_ref());
+        let definition = queue.and_then(|id| self.definition(id));
         let shared = definition.is_none_or(|d| d.share);
         let default = definition.map_or(DefaultInputUse::Shared, |d| d.default_input_use);
-        match (input, default) {
-            (InputUse::Exclusive, _) | (InputUse::AsQueueDefined, DefaultInputUse::Exclusive) => {
-                InputUse::Exclusive
-            }
-            (InputUse::Shared, _) | (InputUse::AsQueueDefined, DefaultInputUse::Shared) => {
-                if shared {
-                    InputUse::Shared
-                } else {
-                    InputUse::Exclusive
-                }
-            }
+        let is_exclusive = match input {
+            InputUse::Exclusive => true,
+            InputUse::Shared => false,
+            InputUse::AsQueueDefined => default == DefaultInputUse::Exclusive,
+        };
+        if shared && !is_exclusive {
+            InputUse::Shared
+        } else {
+            InputUse::Exclusive
         }
     }
 
@@ -120,19 +116,8 @@ impl Queues {
         from: ObjectId,
         length: u64,
     ) -> Result<LocalQueue, ReasonCode> {
-        let name = catalog
-            .qmgr()
-            .attributes
-            .dead_letter_queue_name
-            .as_ref()
-            .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let local = match catalog.qmgr().queue(name) {
-            Some(Queue::Local(local)) => local,
-            Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
-                return Err(ReasonCode::OBJECT_TYPE_ERROR);
-            }
-            None => return Err(ReasonCode::UNKNOWN_OBJECT_NAME),
-        };
+        let name = catalog.dead_letter_queue();
+        let local = catalog.local_queue(name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?)?;
         if local.base.put == Enabled::No {
             return Err(ReasonCode::PUT_INHIBITED);
         }
@@ -186,7 +171,7 @@ impl Queues {
 
     /// What is on a poison queue is for its service and for operators: it is browsed, and not got.
     pub(crate) fn check_gets(&self, queue: ObjectId, name: &QueueName) -> Result<(), Failure> {
-        let definition = self.by_id.get(&queue).and_then(|q| q.definition.as_ref());
+        let definition = self.definition(queue);
         if definition.is_some_and(|d| d.usage == Usage::Poison) {
             return Err(Failure::of(ReasonCode::GET_INHIBITED, name));
         }

@@ -47,7 +47,6 @@ impl Queues {
 
     /// A dead letter from before command version 13 has no mark, so only its record tells.
     fn failed_on_destination(&self, catalog: &Catalog, record: &FailureRecord) -> bool {
-        let route = (record.intervention.as_ref()).and_then(|it| it.transmission_queue.as_ref());
         record.local_death().is_some_and(|death| {
             // The dead letter of another member has no sequence number here.
             let was_queued = death.sequence != Sequence::ZERO
@@ -55,7 +54,7 @@ impl Queues {
                 || [EXPIRED, ReasonCode::EXPIRED_AFTER_FAILURE].contains(&death.reason);
             let queue = catalog.local(&death.queue).ok();
             was_queued
-                && route.is_none()
+                && record.details.transmission_queue.is_none()
                 && death.queue_manager == catalog.qmgr().attributes.name
                 && queue.is_none_or(|it| self.is_destination(catalog, it))
         })

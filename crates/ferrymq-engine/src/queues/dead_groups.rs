@@ -19,7 +19,7 @@ use super::Queues;
 use super::criteria::Wanted;
 use super::dump::{MessageBookmark, dump_item};
 use super::queue::QueueState;
-use crate::api::{DeadGroup, DeadGroupPlace, DumpItem, MatchIds, REMOVED_QUEUE};
+use crate::api::{DeadGroup, DumpItem, MatchIds, REMOVED_QUEUE};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
@@ -30,14 +30,16 @@ use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 /// The cause of a message that was put on a dead-letter queue without a header.
 pub(crate) const HEADERLESS: &str = "no dead-letter header";
 
-/// What causes have in common (`None` for the others), reason, and origin: in this order, since the first is what most differ by.
-type Key = (
-    Option<u64>,
-    u32,
-    Arc<str>,
-    Arc<str>,
-    Option<Arc<Subscriber>>,
-);
+/// What the dead letters of a group have in common. The cause comes first, because most groups differ in it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    /// `None` for a group of several causes.
+    cause_hash: Option<u64>,
+    reason: ReasonCode,
+    queue: Arc<str>,
+    queue_manager: Arc<str>,
+    subscriber: Option<Arc<Subscriber>>,
+}
 
 #[derive(Debug)]
 struct Group {
@@ -77,38 +79,34 @@ pub(crate) struct Known {
 impl Known {
     pub(super) fn headerless(time: Timestamp) -> Self {
         Self {
-            key: (
-                Some(cause_hash(HEADERLESS)),
-                ReasonCode::NONE.get(),
-                "".into(),
-                "".into(),
-                None,
-            ),
+            key: Key {
+                cause_hash: Some(cause_hash(HEADERLESS)),
+                ..Key::default()
+            },
             cause: HEADERLESS.to_owned(),
             time,
         }
     }
 
     pub(super) fn origin_and_reason(&self) -> (Option<QueueName>, ReasonCode) {
-        let (_, reason, queue, ..) = &self.key;
-        (QueueName::new(queue).ok(), ReasonCode::new(*reason))
+        (QueueName::new(&self.key.queue).ok(), self.key.reason)
     }
 
     pub(super) fn subscriber(&self) -> Option<&Subscriber> {
-        self.key.4.as_deref()
+        self.key.subscriber.as_deref()
     }
 
     /// `None` if the message is not a dead letter.
     pub(crate) fn of(descriptor: &MessageDescriptor, header: &[u8]) -> Option<Self> {
         let dead = DeadLetter::of(descriptor, header)?;
         Some(Self {
-            key: (
-                Some(dead.cause_hash()),
-                dead.reason().get(),
-                dead.queue().into(),
-                dead.queue_manager().into(),
-                dead.subscriber().cloned().map(Arc::new),
-            ),
+            key: Key {
+                cause_hash: Some(dead.cause_hash()),
+                reason: dead.reason(),
+                queue: dead.queue().into(),
+                queue_manager: dead.queue_manager().into(),
+                subscriber: dead.subscriber().cloned().map(Arc::new),
+            },
             cause: dead.cause().unwrap_or_default().to_owned(),
             time: dead.time().unwrap_or(descriptor.put_time),
         })
@@ -129,25 +127,22 @@ impl DeadGroups {
     }
 
     /// The group that a death belongs to, made if there is room for it.
-    fn number_for(&mut self, key: Key, cause: String) -> u32 {
+    fn number_for(&mut self, mut key: Key, cause: String) -> u32 {
         if let Some(number) = self.numbers.get(&key) {
             return *number;
         }
         if self.groups.len() < DEAD_GROUPS_MAX {
             return self.add(key, cause);
         }
-        let (_, reason, queue, queue_manager, subscriber) = key;
-        let others = (None, reason, queue, queue_manager, subscriber);
-        if let Some(number) = self.numbers.get(&others) {
-            return *number;
+        key.cause_hash = None;
+        if !self.numbers.contains_key(&key)
+            && self.groups.len() >= DEAD_GROUPS_MAX.saturating_mul(2)
+        {
+            key = Key::default();
         }
-        if self.groups.len() < DEAD_GROUPS_MAX.saturating_mul(2) {
-            return self.add(others, String::new());
-        }
-        let rest = (None, ReasonCode::NONE.get(), "".into(), "".into(), None);
-        match self.numbers.get(&rest) {
+        match self.numbers.get(&key) {
             Some(number) => *number,
-            None => self.add(rest, String::new()),
+            None => self.add(key, String::new()),
         }
     }
 
@@ -220,12 +215,16 @@ impl DeadGroups {
             .of
             .get(sequence)
             .and_then(|number| self.groups.get(&number));
-        group.is_some_and(|group| group.cause == HEADERLESS && group.key.2.is_empty())
+        group.is_some_and(|group| group.cause == HEADERLESS && group.key.queue.is_empty())
     }
 
     /// What is to be done with one of them.
     pub(crate) fn attention(&self, sequence: Sequence) -> Option<Attention> {
         self.attention.get(&sequence).copied()
+    }
+
+    fn is_restored(&self, sequence: Sequence) -> bool {
+        self.attention(sequence).is_some_and(|it| it.restored)
     }
 
     /// Notes what is to be done with one of them.
@@ -256,13 +255,19 @@ impl DeadGroups {
         let from = after.map_or(Unbounded, Excluded);
         self.groups.range((from, Unbounded)).map(|(number, group)| {
             let oldest = self.first(*number).unwrap_or(Timestamp::ZERO);
-            let (cause_hash, reason, origin_queue, queue_manager, _) = &group.key;
+            let key = &group.key;
+            let first = self
+                .members
+                .range(Included((*number, Sequence::ZERO)))
+                .next();
             DeadGroup {
                 queue: queue.name.clone(),
                 place: (queue.id, *number),
-                origin: (origin_queue.to_string(), queue_manager.to_string()),
-                reason: ReasonCode::new(*reason),
-                cause_hash: *cause_hash,
+                first: first.map_or(Sequence::ZERO, |((_, sequence), _)| sequence),
+                origin: (key.queue.to_string(), key.queue_manager.to_string()),
+                subscriber: key.subscriber.clone(),
+                reason: key.reason,
+                cause_hash: key.cause_hash,
                 cause: group.cause.clone(),
                 count: group.count,
                 oldest,
@@ -283,16 +288,17 @@ impl DeadGroups {
         ),
     > {
         self.groups.iter().map(move |(number, group)| {
-            let (_, _, queue, queue_manager, subscriber) = &group.key;
+            let key = &group.key;
             let times = self
                 .oldest_first(*number)
-                .filter(move |(_, sequence)| {
-                    !self
-                        .attention(*sequence)
-                        .is_some_and(Attention::is_restored)
-                })
+                .filter(move |(_, sequence)| !self.is_restored(*sequence))
                 .map(|(time, _)| time);
-            (&**queue, &**queue_manager, subscriber.as_deref(), times)
+            (
+                &*key.queue,
+                &*key.queue_manager,
+                key.subscriber.as_deref(),
+                times,
+            )
         })
     }
 
@@ -319,12 +325,7 @@ impl DeadGroups {
                     .range(if from == Unbounded { first } else { from });
                 rest.take_while(move |((group, died, _), _)| *group == number && is_old(*died))
             },
-            |(_, _, sequence), _| {
-                let is_restored = self
-                    .attention(*sequence)
-                    .is_some_and(Attention::is_restored);
-                *count = count.saturating_add(u64::from(!is_restored));
-            },
+            |(_, _, at), _| *count = count.saturating_add(u64::from(!self.is_restored(*at))),
         )
     }
 
@@ -376,10 +377,6 @@ impl Attention {
     const fn is_given(self) -> bool {
         self.failed < SERVICE_ATTEMPTS_MAX && !self.restored
     }
-
-    const fn is_restored(self) -> bool {
-        self.restored
-    }
 }
 
 impl QueueState {
@@ -415,40 +412,17 @@ impl Queues {
                     mark,
                     |rest| dead.groups.range(rest),
                     |page, mark, number, group| {
-                        let (_, _, queue, queue_manager, subscriber) = &group.key;
+                        let (key, subscriber) = (&group.key, group.key.subscriber.as_deref());
                         let kept =
-                            self.retention(catalog, queue, queue_manager, subscriber.as_deref());
+                            self.retention(catalog, &key.queue, &key.queue_manager, subscriber);
                         kept.is_none_or(|kept| {
-                            dead.count_oldest(
-                                page,
-                                mark,
-                                *number,
-                                |died| now.since(died) >= kept,
-                                count,
-                            )
+                            let is_old = |died| now.since(died) >= kept;
+                            dead.count_oldest(page, mark, *number, is_old, count)
                         })
                     },
                 )
             },
         )
-    }
-
-    pub(crate) fn first_of_group(&self, (queue, number): DeadGroupPlace) -> Option<Sequence> {
-        let dead = self.by_id.get(&queue)?.dead.as_ref()?;
-        let ((group, sequence), _) = dead
-            .members
-            .range(Included((number, Sequence::ZERO)))
-            .next()?;
-        (group == number).then_some(sequence)
-    }
-
-    pub(crate) fn subscriber_of_group(
-        &self,
-        (queue, number): DeadGroupPlace,
-    ) -> Option<Arc<Subscriber>> {
-        let dead = self.by_id.get(&queue)?.dead.as_ref()?;
-        let (.., subscriber) = &dead.groups.get(&number)?.key;
-        subscriber.clone()
     }
 
     /// Lists up to `limit` groups of dead messages, queue by queue. The bookmark has the last group that the caller knows.
@@ -515,6 +489,10 @@ impl Queues {
         Page::new().visit_nested(mark, |rest| self.filled(rest), search) || is_final
     }
 
+    pub(crate) fn attention(&self, queue: ObjectId, sequence: Sequence) -> Option<Attention> {
+        self.by_id.get(&queue)?.attention(sequence)
+    }
+
     /// Whether a message is counted as a dead letter of its queue.
     pub(crate) fn is_dead(&self, queue: ObjectId, sequence: Sequence) -> bool {
         let dead = self.by_id.get(&queue).and_then(|q| q.dead.as_ref());
@@ -563,7 +541,13 @@ mod tests {
 
     fn known(origin: &str, cause: u64, time: u64) -> Known {
         Known {
-            key: (Some(cause), 2362, origin.into(), "QM1".into(), None),
+            key: Key {
+                cause_hash: Some(cause),
+                reason: ReasonCode::BACKOUT_THRESHOLD_REACHED,
+                queue: origin.into(),
+                queue_manager: "QM1".into(),
+                subscriber: None,
+            },
             cause: format!("cause {cause}"),
             time: Timestamp::from_millis(time),
         }
@@ -584,13 +568,16 @@ mod tests {
         }
         assert_eq!(groups.groups.len() as u64, max + 1);
         let last = groups.groups.values().last().unwrap();
-        assert_eq!((&last.key.2[..], last.key.0, last.count), ("A", None, 50));
+        assert_eq!(
+            (&*last.key.queue, last.key.cause_hash, last.count),
+            ("A", None, 50)
+        );
         for n in 0..2 * max {
             add(&mut groups, &format!("B{n}"), 1);
         }
         assert_eq!(groups.groups.len() as u64, 2 * max + 1);
         let last = groups.groups.values().last().unwrap();
-        assert_eq!((&last.key.2[..], last.count), ("", max + 1));
+        assert_eq!((&*last.key.queue, last.count), ("", max + 1));
         let all: u64 = groups.groups.values().map(|group| group.count).sum();
         assert_eq!(all, sequence);
         // What is known already finds its group; where one goes there is room for another.

@@ -38,17 +38,14 @@ impl QueueState {
     }
 
     pub(super) fn row_with(&self, definition: Option<&LocalQueue>) -> QueueRow {
-        let mut row = QueueRow {
+        QueueRow {
             name: self.name.clone(),
             closed: self.closed,
             trigger_used: self.trigger_used,
             faulted: self.faulted,
             definition: definition.and_then(stored_definition),
-        };
-        if let Some(mark) = &self.purge_mark {
-            mark.add_to(&mut row);
+            purge: self.purge_mark.clone(),
         }
-        row
     }
 }
 
@@ -72,18 +69,12 @@ impl Queues {
         name: QueueName,
         messages: u64,
     ) {
-        let after = self
-            .by_id
-            .get(&queue)
-            .map_or(Position::ZERO, |q| q.last_change);
-        step.report(
-            after,
-            Event::UnknownQueue {
-                queue,
-                name,
-                messages,
-            },
-        );
+        let event = Event::UnknownQueue {
+            queue,
+            name,
+            messages,
+        };
+        step.report(self.last_change(queue), event);
     }
 
     /// Creates or updates the queue of a definition. `attended` is evaluated only if the definition changed.

@@ -87,16 +87,14 @@ pub(crate) fn dump_item(
     sequence: Sequence,
     entry: &Entry,
 ) -> Option<DumpItem> {
-    let held = match entry.state {
+    if entry.state == State::Uncommitted {
         // Nobody has put it yet.
-        State::Uncommitted => return None,
-        State::Locked | State::Channel | State::Fetching | State::Browsed => true,
-        State::Available | State::Damaged | State::Delayed | State::Poison => false,
-    };
+        return None;
+    }
     Some(DumpItem {
         queue: (q.id, q.name.clone()),
         sequence,
-        held,
+        held: entry.state.is_held(),
         backout_count: entry.backout_count,
         message: bodies.get(sequence).cloned(),
         ruling: None,

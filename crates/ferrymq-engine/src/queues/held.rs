@@ -86,6 +86,10 @@ impl Failed {
         }
     }
 
+    pub(crate) fn from_stored(stored: &Rejection) -> Self {
+        Self::new(stored.reason, &stored.cause, &stored.consumer)
+    }
+
     pub(crate) fn expired(reason: ReasonCode) -> Self {
         Self::new(reason, "its expiry passed", "")
     }
@@ -96,18 +100,6 @@ impl Failed {
             reason,
             ..self.clone()
         }
-    }
-
-    pub(crate) const fn reason(&self) -> ReasonCode {
-        self.reason
-    }
-
-    pub(crate) fn cause(&self) -> &str {
-        &self.cause
-    }
-
-    pub(crate) const fn cause_hash(&self) -> u64 {
-        self.cause_hash
     }
 
     /// Why a message is to leave that failed so.
@@ -180,10 +172,13 @@ impl Queues {
         self.spent_reserve = 0;
     }
 
-    /// Whether a message stays that is to leave, since no queue takes it.
+    /// Why a message is to leave, if it stays since no queue takes it.
+    pub(crate) fn held(&self, queue: ObjectId, sequence: Sequence) -> Option<&Failed> {
+        Some(&self.by_id.get(&queue)?.poison.get(&sequence)?.failed)
+    }
+
     pub(crate) fn is_held(&self, queue: ObjectId, sequence: Sequence) -> bool {
-        let q = self.by_id.get(&queue);
-        q.is_some_and(|q| q.poison.contains_key(&sequence))
+        self.held(queue, sequence).is_some()
     }
 
     /// The next messages of a queue whose move is to be tried again, and why they are to leave.
@@ -221,7 +216,7 @@ impl Queues {
                     queue: q.name.clone(),
                     sequence,
                     message_id: entry.message_id,
-                    failed: held.failed.reason(),
+                    failed: held.failed.reason,
                     reason,
                 };
                 step.report(entry.position.max(position), event);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
-    BodyId, Change, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
+    BodyId, Change, Message, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
 };
 
 use super::Queues;
@@ -13,7 +13,7 @@ use super::performance::Watched;
 use super::trigger::Cause;
 use crate::api::{Event, State, Step};
 use crate::catalog::Catalog;
-use crate::entry::Entry;
+use crate::entry::{Entry, row_of};
 
 /// What other components need to know about a message that has become available.
 #[derive(Debug, Clone, Copy)]
@@ -99,6 +99,21 @@ impl Queues {
             sequence,
             row,
         });
+    }
+
+    /// As [`Self::changes_of_put`], for a new message with a body of its own. A non-persistent one needs no changes.
+    pub(crate) fn store(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        entry: &Entry,
+        message: &Message,
+        changes: &mut Vec<Change>,
+    ) {
+        if entry.is_persistent() {
+            let (row, body) = (row_of(message, entry.body), message.body.clone());
+            self.changes_of_put(queue, sequence, row, Some(body), changes);
+        }
     }
 
     /// Adds a message in its state. Returns whether it is a dead letter, or `None` if the queue is gone.

@@ -30,7 +30,6 @@ mod occupancy;
 mod performance;
 mod policy;
 mod proposal;
-mod purge_mark;
 mod purges;
 mod queue;
 mod read_ahead;
@@ -45,6 +44,7 @@ mod targets;
 mod trigger;
 mod waiters;
 
+use ferrymq_objects::LocalQueue;
 use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
 
 use crate::entry::Entry;
@@ -70,7 +70,6 @@ pub(crate) use loop_guard::goes_in_circles;
 pub(crate) use messages::Available;
 pub(crate) use performance::Watched;
 pub(crate) use policy::Place;
-pub use purge_mark::defines_queue;
 pub(crate) use purges::PurgeWaiter;
 pub(crate) use queue::QueueState;
 pub(crate) use selector_index::{Equality, SelectorIndex};
@@ -138,6 +137,16 @@ impl Queues {
 
     pub(crate) fn entry(&self, queue: ObjectId, sequence: Sequence) -> Option<Entry> {
         self.by_id.get(&queue)?.entry(sequence)
+    }
+
+    /// The definition of a queue that is served.
+    pub(crate) fn definition(&self, id: ObjectId) -> Option<&LocalQueue> {
+        self.by_id.get(&id)?.definition()
+    }
+
+    /// `CURDEPTH`; 0 for a queue that is gone.
+    pub(crate) fn depth(&self, id: ObjectId) -> u64 {
+        self.by_id.get(&id).map_or(0, QueueState::depth)
     }
 
     pub(crate) const fn demoted_bytes(&self) -> u64 {

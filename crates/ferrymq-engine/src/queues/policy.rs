@@ -43,7 +43,7 @@ impl Queues {
 
     /// Whether messages that fail on a queue stay there, whatever happens: it is one of those that keep what failed.
     pub(crate) fn is_last(&self, catalog: &Catalog, queue: ObjectId) -> bool {
-        let definition = self.by_id.get(&queue).and_then(|q| q.definition.as_ref());
+        let definition = self.definition(queue);
         definition.is_some_and(|d| catalog.qmgr().usage_of(d).is_last())
     }
 
@@ -123,7 +123,7 @@ impl Queues {
         entry: &Entry,
     ) -> bool {
         let is_wanted = || {
-            catalog.qmgr().attributes.dead_letter_queue_name.is_some()
+            catalog.dead_letter_queue().is_some()
                 || self.threshold(catalog, queue).is_some()
                 || self
                     .by_id
@@ -169,7 +169,7 @@ impl Queues {
             Usage::Normal | Usage::Backout => true,
             Usage::Transmission | Usage::DeadLetter | Usage::Expiry | Usage::Poison => false,
         });
-        normal && catalog.qmgr().attributes.dead_letter_queue_name.as_ref() != Some(&q.name)
+        normal && catalog.dead_letter_queue() != Some(&q.name)
     }
 
     /// As [`Queues::kept_for`], for the origin of a group; policies apply only to queues of this queue manager.

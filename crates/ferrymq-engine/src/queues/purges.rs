@@ -1,15 +1,14 @@
 //! Purges: the removal of all messages of a queue, a page in each step.
 //!
 //! A purge covers the messages that the queue had when it began. They are hidden at once, and count in the depth until they are removed.
-//! A command's purge that outlasts its first step is [stored](super::purge_mark) before it removes anything.
+//! A command's purge that outlasts its first step is [stored](PurgeMark) before it removes anything.
 
 use std::ops::Bound::{Excluded, Unbounded};
 
-use ferrymq_types::{Change, ObjectId, Sequence};
+use ferrymq_types::{Change, ObjectId, PurgeMark, Sequence};
 
 use super::Queues;
 use super::criteria::Wanted;
-use super::purge_mark::PurgeMark;
 use super::queue::QueueState;
 use crate::api::{RequestId, State, Step};
 use crate::catalog::Catalog;

@@ -4,7 +4,8 @@ use std::ops::Bound;
 
 use ferrymq_objects::{LocalQueue, Redelivery};
 use ferrymq_types::{
-    Change, ChannelName, ObjectId, Position, Priority, QueueName, Sequence, Subscriber, Timestamp,
+    Change, ChannelName, ObjectId, Position, Priority, PurgeMark, QueueName, Sequence, Subscriber,
+    Timestamp,
 };
 
 use super::criteria::Wanted;
@@ -17,7 +18,6 @@ use super::in_doubt::InDoubt;
 use super::keys::KeyIndex;
 use super::marks::Marks;
 use super::performance::Performance;
-use super::purge_mark::PurgeMark;
 use super::read_ahead::ReadAhead;
 use super::ready_index::RestingMessages;
 use super::refiling::Filing;

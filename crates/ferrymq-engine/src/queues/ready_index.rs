@@ -32,6 +32,13 @@ struct Resting {
     marks: u8,
 }
 
+impl Resting {
+    /// Looks up what is stored only for messages with `mark`.
+    fn if_marked<T>(&self, mark: u8, look_up: impl FnOnce() -> Option<T>) -> Option<T> {
+        (self.marks & mark != 0).then(look_up).flatten()
+    }
+}
+
 /// The first columns of a [`Resting`].
 #[derive(Debug, Clone, Copy)]
 struct Ids {
@@ -216,27 +223,15 @@ impl RestingMessages {
             Some((rank, map.remove(sequence)?))
         })?;
         self.len = self.len.saturating_sub(1);
-        let special = if resting.marks & SPECIAL == 0 {
-            None
-        } else {
-            self.special.remove(sequence)
-        };
-        let expires_at = if resting.marks & EXPIRES == 0 {
-            None
-        } else {
-            self.expires_at.remove(sequence)
-        };
+        let special = resting.if_marked(SPECIAL, || self.special.remove(sequence));
+        let expires_at = resting.if_marked(EXPIRES, || self.expires_at.remove(sequence));
         let key = Key { rank, sequence };
         let hash = hash_id(resting.message_id.as_bytes());
         self.by_message_id.remove(file(hash, key));
         if resting.correlation != 0 {
             self.by_correlation.remove(file(resting.correlation, key));
         }
-        let aliases = if resting.marks & ALIASED == 0 {
-            None
-        } else {
-            self.aliases.remove(sequence)
-        };
+        let aliases = resting.if_marked(ALIASED, || self.aliases.remove(sequence));
         if let Some(aliases) = aliases {
             self.by_message_id.remove(file(aliases.message_id, key));
             self.by_correlation.remove(file(aliases.correlation, key));
@@ -270,21 +265,9 @@ impl RestingMessages {
     }
 
     fn whole(&self, sequence: Sequence, resting: &Resting) -> Entry {
-        let special = if resting.marks & SPECIAL == 0 {
-            None
-        } else {
-            self.special.get(sequence)
-        };
-        let expires_at = if resting.marks & EXPIRES == 0 {
-            None
-        } else {
-            self.expires_at.get(sequence)
-        };
-        let aliases = if resting.marks & ALIASED == 0 {
-            None
-        } else {
-            self.aliases.get(sequence)
-        };
+        let special = resting.if_marked(SPECIAL, || self.special.get(sequence));
+        let expires_at = resting.if_marked(EXPIRES, || self.expires_at.get(sequence));
+        let aliases = resting.if_marked(ALIASED, || self.aliases.get(sequence));
         entry_of(sequence, resting, special, expires_at, aliases)
     }
 

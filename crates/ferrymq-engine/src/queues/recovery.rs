@@ -4,7 +4,6 @@ use ferrymq_types::{MessageRow, ObjectId, QueueName, QueueRow, Sequence, Timesta
 
 use super::Queues;
 use super::dead_groups::Known;
-use super::purge_mark::PurgeMark;
 use super::queue::QueueState;
 use crate::api::State;
 use crate::catalog::{Catalog, ID_BIT};
@@ -64,10 +63,9 @@ impl Queues {
         }
     }
 
-    /// Takes the mark of a purge out of the row.
-    pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &mut QueueRow) {
+    pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &QueueRow) {
         let state = self.queue_state(queue);
-        state.purge_mark = PurgeMark::take_from(row).map(Box::new);
+        state.purge_mark.clone_from(&row.purge);
         if state.definition.is_none() {
             state.name = row.name.clone();
         }

@@ -77,7 +77,7 @@ impl Queues {
     /// Adds the subscription of `queue`, if it has one, to the death that has just been recorded.
     pub(crate) fn note_subscriber(&self, queue: ObjectId, record: &mut FailureRecord) {
         if let Some(subscriber) = self.get(queue).and_then(QueueState::subscriber) {
-            record.intervention.get_or_insert_default().subscriber = Some(subscriber.clone());
+            record.details.subscriber = Some(subscriber.clone());
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, Usage};
-use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode};
 
 use super::backlogs::filled;
 use super::remaining::awaits_reply;
-use super::{Redistribution, attracts, serves_waiting, takes_part};
+use super::{Redistribution, View, attracts, is_within, serves_waiting, takes_part};
 use crate::api::{Backlogs, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::limits::{
@@ -192,6 +192,10 @@ impl Announcement {
         is_complete && draft.wanted.is_empty()
     }
 
+    pub(super) fn cancel_watch(&mut self, id: RequestId) {
+        self.watcher.take_if(|watcher| *watcher == id);
+    }
+
     fn answer(&self, step: &mut Step<'_>, id: RequestId) {
         let reply = Reply::Presence(self.current.clone());
         step.reply(id, Position::ZERO, Ok(reply));
@@ -238,17 +242,13 @@ impl Redistribution {
     /// These queues may have a new `MAXDEPTH`.
     pub(crate) fn note_max_depths(&mut self, queues: &Queues, changed: &BTreeSet<ObjectId>) {
         let full = &mut self.announcement.full;
-        let check = |queue: &QueueState| {
+        for queue in changed.iter().filter_map(|id| queues.get(*id)) {
             if !is_full_at(queue, queue.depth()) {
                 full.remove(&queue.id());
             } else if full.len() < FULL_QUEUES_MAX {
                 full.insert(queue.id());
             }
-        };
-        changed
-            .iter()
-            .filter_map(|id| queues.get(*id))
-            .for_each(check);
+        }
     }
 
     /// Answers `id` once the presence differs from `known`. There is one watcher at a time.
@@ -266,17 +266,17 @@ impl Redistribution {
         }
     }
 
-    pub(crate) fn cancel_watch(&mut self, id: RequestId) {
-        self.announcement.watcher.take_if(|watcher| *watcher == id);
-    }
-
     /// Gives the offers their room and their idle consumers. Returns whether it has seen all.
     pub(super) fn grant_offers(
         &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        (page, draft): (&mut Page, &mut Draft),
-        now: Timestamp,
+        View {
+            catalog,
+            queues,
+            now,
+            ..
+        }: View<'_>,
+        page: &mut Page,
+        draft: &mut Draft,
     ) -> bool {
         if !accepts_messages(catalog) {
             return true;
@@ -305,7 +305,7 @@ impl Redistribution {
             if self.is_suspended {
                 room = room.min(SUSPENDED_ROOM);
                 // A sender deducts its unconfirmed messages from a new grant, which can leave nothing of so small a one.
-                renews = self.sharing.has_arrival_within(id, MOVE_STALL, now);
+                renews = is_within(self.sharing.arrived_at(id), MOVE_STALL, now);
                 let standby = offer
                     .consumers
                     .keys()
@@ -327,9 +327,11 @@ impl Redistribution {
     /// Brings the presence up to date. Returns whether it depends on queue depths that may change unnoticed.
     pub(super) fn announce(
         &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        (draft, backlogs): (&mut Draft, Backlogs),
+        View {
+            catalog, queues, ..
+        }: View<'_>,
+        draft: &mut Draft,
+        backlogs: Backlogs,
         step: &mut Step<'_>,
     ) -> bool {
         let cluster = self.cluster.clone();

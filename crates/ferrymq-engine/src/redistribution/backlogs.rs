@@ -4,8 +4,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use ferrymq_types::{ObjectId, Timestamp};
 
-use super::serves_waiting;
-use super::sharing::is_within;
+use super::{is_within, serves_waiting};
 use crate::api::Backlogs;
 use crate::catalog::{Catalog, ID_BIT};
 use crate::limits::{BACKLOG_QUEUES_MAX, INQUIRY_WAIT};

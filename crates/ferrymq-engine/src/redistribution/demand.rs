@@ -6,18 +6,14 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use ferrymq_selector::QueuedFields;
-use ferrymq_types::{ObjectId, Sequence, Timestamp, UnitOfWorkId};
+use ferrymq_types::{ObjectId, Timestamp, UnitOfWorkId};
 
-use super::Claim;
-use super::backoff::{Backoff, Backoffs};
 use super::filters::Filters;
-use super::peers::Peers;
-use super::sharing::is_within;
+use super::{Claim, View, is_within};
 use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
-use crate::connections::Connections;
 use crate::limits::{BACKLOG_STALL, INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
-use crate::queues::{Queues, Reach, Wanted};
-use crate::requests::{Pending, PendingGet, Requests};
+use crate::queues::{Reach, Wanted};
+use crate::requests::{Pending, PendingGet};
 use crate::work::{BTreeMap, Bookmark, Page, Rest};
 
 #[derive(Debug, Default)]
@@ -26,7 +22,6 @@ pub(super) struct Demand {
     handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
     /// Waiting gets that no entry of `handles` covers; on a suspended member, all.
     waits: BTreeMap<RequestId, Wait>,
-    backoffs: Backoffs,
 }
 
 #[derive(Debug)]
@@ -43,20 +38,10 @@ pub(super) struct DemandReview {
     handles: Bookmark<(ConnectionId, HandleId)>,
     waits: Bookmark<RequestId>,
     interests: Bookmark<ObjectId, Bookmark<ConsumerFilter>>,
-    changed: BTreeMap<ObjectId, Vec<ConsumerFilter>>,
-    is_unsettled: bool,
-}
-
-impl DemandReview {
     /// The queues whose claims changed, with the filters whose claims became weaker.
-    pub(super) fn take_changed(&mut self) -> BTreeMap<ObjectId, Vec<ConsumerFilter>> {
-        std::mem::take(&mut self.changed)
-    }
-
-    /// Whether the demand can change without a get, a close or a disconnect.
-    pub(super) const fn is_unsettled(&self) -> bool {
-        self.is_unsettled
-    }
+    pub(super) changed: BTreeMap<ObjectId, Vec<ConsumerFilter>>,
+    /// The demand can change without a get, a close or a disconnect.
+    pub(super) is_unsettled: bool,
 }
 
 /// The consumers of one queue that have the same filter.
@@ -67,6 +52,8 @@ struct Interest {
     holders: u32,
     /// The last get, or when a holder was last seen.
     used: Timestamp,
+    /// The first get after a pause of [`MOVE_REST`], unless one has had a message since.
+    empty_since: Option<Timestamp>,
     /// The last get outside a handle.
     polled: Option<Timestamp>,
     /// The last get that found nothing.
@@ -76,53 +63,52 @@ struct Interest {
     /// The readiness by which it keeps messages here; never lower than the announced one.
     keeps: Readiness,
     is_reviewed: bool,
-    unserved: Option<Unserved>,
+    need: Option<Need>,
     /// When a held get last ended without a message.
     inquired: Option<Timestamp>,
-    backoff: Backoff,
 }
 
-/// The gets of an interest that have found nothing on a suspended member.
-#[derive(Debug, Clone, Copy)]
-struct Unserved {
-    /// The connection of the latest one.
-    connection: ConnectionId,
-    seen_at: Timestamp,
+/// The gets of an interest have found nothing on a suspended member. Its messages stay until it has made no get for [`BACKLOG_STALL`].
+#[derive(Debug, Clone, Copy, Default)]
+struct Need {
+    asked: Timestamp,
     /// The current review has seen a waiting get.
     is_waiting: bool,
     /// When a get last ended without a message, unless a message has arrived since.
     ended: Option<Timestamp>,
 }
 
-/// Consumers that lack a message now on a suspended member.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Misses {
-    pub(super) connection: ConnectionId,
-    /// A get waits, or they come again and again.
-    pub(super) are_ongoing: bool,
-}
-
 impl Interest {
-    fn note_unserved(&mut self, connection: ConnectionId, now: Timestamp) -> &mut Unserved {
-        let before = self.unserved;
-        self.unserved.insert(Unserved {
-            connection,
-            seen_at: now,
-            is_waiting: before.is_some_and(|it| it.is_waiting),
-            ended: before.and_then(|it| it.ended),
-        })
+    fn note_use(&mut self, now: Timestamp) {
+        if !is_within(Some(self.used), MOVE_REST, now) {
+            self.empty_since = Some(now);
+        }
+        self.used = now;
     }
 
-    fn take_misses(&mut self, may_return: bool, now: Timestamp) -> Option<Misses> {
-        // Until then, messages for these gets may be on their way.
-        self.unserved
-            .take_if(|it| !may_return && !is_within(Some(it.seen_at), BACKLOG_STALL, now));
-        let unserved = self.unserved.as_mut()?;
-        let is_waiting = std::mem::take(&mut unserved.is_waiting);
-        let lacks = is_waiting || is_within(unserved.ended, POLLING_PERIOD, now);
-        lacks.then_some(Misses {
-            connection: unserved.connection,
-            are_ongoing: is_waiting || self.keeps_missing || may_return,
+    fn note_need(&mut self, now: Timestamp) -> &mut Need {
+        let need = self.need.get_or_insert_default();
+        need.asked = now;
+        need
+    }
+
+    /// A holder has gone, or a waiting get that its handle covers.
+    fn note_end(&mut self, was_holder: bool, now: Timestamp) {
+        self.holders = self.holders.saturating_sub(was_holder.into());
+        self.used = now;
+        // It remains a polling consumer, or gossip might never report so short a visit.
+        if is_within(self.empty_since, MOVE_REST, now) {
+            self.missed = Some(now);
+            if let Some(need) = &mut self.need {
+                need.ended = Some(now);
+            }
+        }
+    }
+
+    /// Whether a consumer lacks a message now on a suspended member. Each review asks once.
+    fn take_lack(&mut self, now: Timestamp) -> bool {
+        self.need.as_mut().is_some_and(|it| {
+            std::mem::take(&mut it.is_waiting) || is_within(it.ended, POLLING_PERIOD, now)
         })
     }
 
@@ -148,7 +134,8 @@ impl Interest {
         if self.holders > 0 || lingers {
             Some(Readiness::Waiting)
         } else {
-            is_recent(self.polled.max(self.missed), now).then_some(Readiness::Polling)
+            let polls = is_recent(self.polled.max(self.missed), now) || self.need.is_some();
+            polls.then_some(Readiness::Polling)
         }
     }
 }
@@ -203,7 +190,7 @@ pub(super) fn filter_of(get: &PendingGet, ids: MatchIds) -> ConsumerFilter {
 
 impl Demand {
     /// Returns whether the other members should hear of it at once.
-    pub(super) fn note_get(&mut self, get: &PendingGet, has_waiters: bool, now: Timestamp) -> bool {
+    pub(super) fn note_get(&mut self, get: &PendingGet, now: Timestamp) -> bool {
         // In logical order the engine adds the group id.
         if !is_consumer(get)
             || has_ids(&Wanted::new(get.get.matching))
@@ -212,12 +199,9 @@ impl Demand {
             return false;
         }
         let handle = get.get.source.handle().map(|id| (get.connection, id));
-        let traffic = self.backoffs.traffic(get.queue);
         if let Some((queue, filter)) = handle.and_then(|handle| self.handles.get(&handle)) {
             if let Some(interest) = find(&mut self.interests, *queue, filter) {
-                interest
-                    .backoff
-                    .note_get(traffic, has_waiters && interest.holders > 1, now);
+                interest.note_use(now);
             }
             return false;
         }
@@ -225,9 +209,6 @@ impl Demand {
         let Some(interest) = self.interest(get.queue, &filter, now) else {
             return false;
         };
-        interest
-            .backoff
-            .note_get(traffic, has_waiters && interest.holders > 0, now);
         let Some(handle) = handle else {
             interest.polled = Some(now);
             return false;
@@ -237,39 +218,31 @@ impl Demand {
         get.walk.is_none()
     }
 
-    /// Returns whether the other members should hear of it at once. On a suspended member, `counts` tells whether the get counts in [`Misses`].
+    /// Returns whether the other members should hear of it at once. On a suspended member, `is_in_need` tells whether the get has a [`Need`].
     pub(super) fn note_miss(
         &mut self,
         get: &PendingGet,
         waiting: Option<RequestId>,
-        counts: Option<impl FnOnce(&ConsumerFilter) -> bool>,
+        is_in_need: Option<impl FnOnce(&ConsumerFilter) -> bool>,
         now: Timestamp,
     ) -> bool {
         let by_id = has_ids(&get.wanted) || later_number(get).is_some();
         let is_covered = !by_id && get.get.source.handle().is_some();
-        let is_known = |id| (is_covered && counts.is_none()) || self.waits.contains_key(&id);
+        let is_known = |id| (is_covered && is_in_need.is_none()) || self.waits.contains_key(&id);
         if !is_consumer(get) || waiting.is_some_and(is_known) {
             return false;
         }
         let filter = filter_of(get, get.wanted.ids);
-        let traffic = self.backoffs.traffic(get.queue);
         let Some(interest) = self.interest(get.queue, &filter, now) else {
             return false;
         };
-        // A get by id counts from its first miss on.
-        if by_id && get.waiting.is_none() {
-            interest
-                .backoff
-                .note_get(traffic, interest.holders > 0, now);
-        }
-        interest.backoff.note_miss(now);
-        let counts = counts.is_some_and(|counts| counts(&filter));
-        let is_new =
-            (counts && waiting.is_some()) || (filter.is_any() && interest.announces(now).is_none());
-        if counts {
+        let is_in_need = is_in_need.is_some_and(|it| it(&filter));
+        let is_new = (is_in_need && waiting.is_some())
+            || (filter.is_any() && interest.announces(now).is_none());
+        if is_in_need {
             // Also for a waiting get: messages that an earlier one has attracted may arrive before a review sees it.
-            let unserved = interest.note_unserved(get.connection, now);
-            unserved.ended = waiting.map_or(Some(now), |_| unserved.ended);
+            let need = interest.note_need(now);
+            need.ended = waiting.map_or(Some(now), |_| need.ended);
         }
         // A requester that gets its reply asks for that id no more.
         if !by_id || waiting.is_none() {
@@ -291,35 +264,28 @@ impl Demand {
         is_new
     }
 
-    /// The backoff of the consumers that have the filter of this get.
-    pub(super) fn backoff(&mut self, get: &PendingGet) -> Option<&mut Backoff> {
-        let interests = self.interests.get_mut(&get.queue)?;
-        Some(&mut interests.get_mut(&filter_of(get, get.wanted.ids))?.backoff)
+    /// A get takes its first message.
+    pub(super) fn note_got(&mut self, get: &PendingGet, now: Timestamp) {
+        if let Some(interests) = self.interests.get_mut(&get.queue)
+            && let Some(interest) = interests.get_mut(&filter_of(get, get.wanted.ids))
+        {
+            (interest.used, interest.empty_since) = (now, None);
+            if let Some(need) = &mut interest.need {
+                need.asked = now;
+            }
+        }
     }
 
-    /// Another member has sent a message. Returns a consumer that has lacked it during a suspension.
-    pub(super) fn note_arrival(
-        &mut self,
-        queue: ObjectId,
-        arrival: (Sequence, &QueuedFields<'_>),
-        now: Timestamp,
-    ) -> Option<(ConnectionId, ConsumerFilter)> {
-        let (mut consumer, mut is_expected) = (None, false);
-        if let Some(interests) = self.interests.get_mut(&queue) {
-            interests.update_matching(arrival.1, |filter, interest| {
-                is_expected |= !interest.backoff.is_skipped();
-                interest.backoff.note_arrival(arrival, now);
-                if let Some(unserved) = &mut interest.unserved {
-                    unserved.ended = None;
-                    // A scheduled job keeps the message for longer than a consumer that came once.
-                    if consumer.is_none() || interest.backoff.is_scheduled() {
-                        consumer = Some((unserved.connection, filter.clone()));
-                    }
-                }
-            });
+    /// Another member has sent a message to this suspended one.
+    pub(super) fn note_arrival(&mut self, queue: ObjectId, message: &QueuedFields<'_>) {
+        let Some(interests) = self.interests.get_mut(&queue) else {
+            return;
+        };
+        for filter in Vec::from_iter(interests.matching(message).map(|it| it.0.clone())) {
+            if let Some(need) = interests.get_mut(&filter).and_then(|it| it.need.as_mut()) {
+                need.ended = None;
+            }
         }
-        self.backoffs.note_arrival(queue, arrival, is_expected, now);
-        consumer
     }
 
     /// A held get ends without a message.
@@ -336,8 +302,11 @@ impl Demand {
         filter: &ConsumerFilter,
         now: Timestamp,
     ) -> bool {
-        let interest = self.interests.get(&queue).and_then(|all| all.get(filter));
-        is_within(interest.and_then(|it| it.inquired), POLLING_PERIOD, now)
+        is_within(
+            self.get(queue, filter).and_then(|it| it.inquired),
+            POLLING_PERIOD,
+            now,
+        )
     }
 
     /// The interest of a get that is made now; `None` if the queue has too many.
@@ -356,16 +325,16 @@ impl Demand {
             since: now,
             holders: 0,
             used: now,
+            empty_since: Some(now),
             polled: None,
             missed: None,
             keeps_missing: false,
             keeps: Readiness::Polling,
             is_reviewed: false,
-            unserved: None,
+            need: None,
             inquired: None,
-            backoff: self.backoffs.take(queue, filter),
         });
-        interest.used = now;
+        interest.note_use(now);
         if std::mem::replace(&mut interest.keeps, Readiness::Waiting) != Readiness::Waiting {
             interest.is_reviewed = false;
         }
@@ -373,13 +342,18 @@ impl Demand {
     }
 
     /// Forgets the handles and waiting gets that have gone. Returns whether it has seen all.
-    /// On a suspended member, `counts` tells which waiting gets count in [`Misses`].
+    /// On a suspended member, `is_in_need` tells which waiting gets have a [`Need`].
     pub(super) fn review_holders(
         &mut self,
-        (connections, requests): (&Connections, &Requests),
-        (page, review): (&mut Page, &mut DemandReview),
-        now: Timestamp,
-        mut counts: Option<impl FnMut(&PendingGet, &ConsumerFilter) -> bool>,
+        View {
+            connections,
+            requests,
+            now,
+            ..
+        }: View<'_>,
+        page: &mut Page,
+        review: &mut DemandReview,
+        mut is_in_need: Option<impl FnMut(&PendingGet, &ConsumerFilter) -> bool>,
     ) -> bool {
         let (mut closed, mut ended) = (Vec::new(), Vec::new());
         let is_complete = page.visit(
@@ -399,16 +373,16 @@ impl Demand {
             |id, wait| {
                 let Some(pending) = requests
                     .get(*id)
-                    .filter(|_| !wait.is_covered || counts.is_some())
+                    .filter(|_| !wait.is_covered || is_in_need.is_some())
                 else {
                     return ended.push(*id);
                 };
                 review.is_unsettled = true;
                 if let Pending::Get(get) = pending
-                    && counts.as_mut().is_some_and(|it| it(get, &wait.filter))
+                    && is_in_need.as_mut().is_some_and(|it| it(get, &wait.filter))
                     && let Some(interest) = find(&mut self.interests, wait.queue, &wait.filter)
                 {
-                    interest.note_unserved(get.connection, now).is_waiting = true;
+                    interest.note_need(now).is_waiting = true;
                 }
             },
         );
@@ -420,44 +394,27 @@ impl Demand {
             .map(|it| (it.queue, it.filter, !it.is_covered));
         for (queue, filter, was_holder) in closed.chain(ended) {
             if let Some(interest) = find(&mut self.interests, queue, &filter) {
-                interest.holders = interest.holders.saturating_sub(was_holder.into());
-                interest.used = now;
-                // It remains a polling consumer, or no visit of that length would ever attract a message.
-                if interest.backoff.is_young_and_empty(now) {
-                    interest.missed = Some(now);
-                    if let Some(unserved) = &mut interest.unserved {
-                        unserved.ended = Some(now);
-                    }
-                }
+                interest.note_end(was_holder, now);
             }
         }
         is_complete
     }
 
-    /// Forgets the interests that are over, and passes on those that other members are to know of. Returns whether it has seen all.
-    /// After `drain_start`, a job that repeatedly gets no message remains a consumer between its runs, so that its messages stay.
+    /// Forgets the interests that are over, and passes on those that other members are to know of, with whether they lack a message.
+    /// Each queue costs the page `queue_cost` entries more. Returns whether it has seen all.
     pub(super) fn review(
         &mut self,
-        (page, review): (&mut Page, &mut DemandReview),
-        (queues, peers): (&Queues, &Peers),
-        drain_start: Option<Timestamp>,
+        (page, queue_cost): (&mut Page, usize),
+        review: &mut DemandReview,
         now: Timestamp,
-        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness, Option<Misses>),
+        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness, bool),
     ) -> bool {
         let mut over = Vec::new();
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
-            if let Some(start) = drain_start {
-                interest.backoff.measure_pause(start);
-            }
-            let may_return = drain_start.is_some() && interest.backoff.may_return(now);
-            let keeps = (interest.keeps(filter, now)).or(may_return.then_some(Readiness::Polling));
-            // The get may have another filter. The visit then seems to last as long as its handle.
-            let is_waiting = interest.holders > 0
-                && queues.get(queue).is_some_and(|it| !it.waiters().is_empty());
-            let state_of = |message| Some(queues.entry(queue, message)?.state);
-            review.is_unsettled |=
-                (interest.backoff).review(&self.backoffs, state_of, is_waiting, now);
-            if keeps < Some(interest.keeps) {
+            let is_old = |need: &mut Need| !is_within(Some(need.asked), BACKLOG_STALL, now);
+            let has_lost_need = interest.need.take_if(is_old).is_some();
+            let keeps = interest.keeps(filter, now);
+            if has_lost_need || keeps < Some(interest.keeps) {
                 review
                     .changed
                     .entry(queue)
@@ -467,19 +424,18 @@ impl Demand {
                 review.changed.entry(queue).or_default();
             }
             let Some(keeps) = keeps else {
-                return over.push((queue, filter.clone(), interest.backoff));
+                return over.push((queue, filter.clone()));
             };
             (interest.keeps, interest.is_reviewed) = (keeps, true);
             let is_young = now.since(interest.since) < PRESENCE_INTERVAL;
-            let misses = interest.take_misses(may_return, now);
+            let lacks = interest.take_lack(now);
             review.is_unsettled |=
-                misses.is_some() || interest.holders == 0 || interest.polls(now) || is_young;
+                interest.need.is_some() || interest.holders == 0 || interest.polls(now) || is_young;
             // Most requesters have their reply before an announcement is worth it.
             if let Some(readiness) = interest.announces(now)
                 && (filter.is_any() || !is_young)
-                && !interest.backoff.is_skipped()
             {
-                announce(queue, filter, readiness, misses);
+                announce(queue, filter, readiness, lacks);
             }
         };
         let interests = &mut self.interests;
@@ -492,36 +448,27 @@ impl Demand {
                     |rest| all.range_mut(rest),
                     |filter, interest| check(*queue, filter, interest),
                 );
-                page.spend(peers.aim_cost());
+                page.spend(queue_cost);
                 is_complete
             },
         );
-        for (queue, filter, backoff) in over {
+        for (queue, filter) in over {
             if let Entry::Occupied(mut all) = self.interests.entry(queue) {
                 all.get_mut().remove(&filter);
                 if all.get().is_empty() {
                     all.remove();
                 }
             }
-            self.backoffs.keep(queue, &filter, backoff);
-        }
-        if is_complete {
-            self.backoffs.end_review();
         }
         is_complete
     }
 
-    pub(super) const fn backoffs(&mut self) -> &mut Backoffs {
-        &mut self.backoffs
+    fn get(&self, queue: ObjectId, filter: &ConsumerFilter) -> Option<&Interest> {
+        self.interests.get(&queue)?.get(filter)
     }
 
     pub(super) fn reads(&self, queue: ObjectId) -> bool {
         self.interests.contains_key(&queue)
-    }
-
-    pub(super) fn has(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
-        let interests = self.interests.get(&queue);
-        interests.is_some_and(|all| all.contains_key(filter))
     }
 
     pub(super) fn queues(&self, ids: Rest<ObjectId>) -> impl Iterator<Item = ObjectId> {
@@ -530,8 +477,8 @@ impl Demand {
 
     /// The open handles and waiting gets that have this filter.
     pub(super) fn holders(&self, queue: ObjectId, filter: &ConsumerFilter) -> u32 {
-        let interest = self.interests.get(&queue).and_then(|all| all.get(filter));
-        interest.map_or(0, |interest| interest.holders)
+        self.get(queue, filter)
+            .map_or(0, |interest| interest.holders)
     }
 
     /// The same, if they poll in vain.
@@ -541,7 +488,7 @@ impl Demand {
         filter: &ConsumerFilter,
         now: Timestamp,
     ) -> Option<u32> {
-        let interest = self.interests.get(&queue)?.get(filter)?;
+        let interest = self.get(queue, filter)?;
         interest.polls(now).then_some(interest.holders)
     }
 
@@ -557,17 +504,17 @@ impl Demand {
         self.handles.range(all).next().is_some()
     }
 
-    /// The strongest claim of a consumer on a message.
+    /// The strongest claim on a message among the consumers that `is_served` accepts, by their filter and whether they have a [`Need`].
     pub(super) fn claim(
         &self,
         queue: ObjectId,
         message: &QueuedFields<'_>,
-        is_served: impl Fn(&ConsumerFilter) -> bool,
+        is_served: impl Fn(&ConsumerFilter, bool) -> bool,
     ) -> Option<Claim> {
         self.interests
             .get(&queue)?
             .matching(message)
-            .filter(|(filter, _)| is_served(filter))
+            .filter(|(filter, interest)| is_served(filter, interest.need.is_some()))
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()
     }
@@ -578,10 +525,6 @@ impl Demand {
 
     /// The readiness of the consumers that take every message.
     pub(super) fn keeps_all(&self, queue: ObjectId) -> Option<Readiness> {
-        let interest = self
-            .interests
-            .get(&queue)?
-            .get(&ConsumerFilter::default())?;
-        Some(interest.keeps)
+        Some(self.get(queue, &ConsumerFilter::default())?.keeps)
     }
 }

@@ -116,21 +116,4 @@ impl<V> Filters<V> {
             .into_iter()
             .filter(move |(filter, _)| filter.matches(message))
     }
-
-    /// Changes the entries that ask for a message. One may come twice. Returns how many filters it has evaluated.
-    pub(super) fn update_matching(
-        &mut self,
-        message: &QueuedFields<'_>,
-        mut change: impl FnMut(&ConsumerFilter, &mut V),
-    ) -> usize {
-        let candidates = self.candidates(message);
-        let evaluated = candidates.len();
-        let matching = candidates.into_iter().filter(|it| it.0.matches(message));
-        for filter in Vec::from_iter(matching.map(|it| it.0.clone())) {
-            if let Some(value) = self.all.get_mut(&filter) {
-                change(&filter, value);
-            }
-        }
-        evaluated
-    }
 }

@@ -7,16 +7,14 @@ use std::time::Duration;
 use ferrymq_types::{QueueManagerName, Timestamp};
 
 use super::announcement::{Draft, accepts_messages};
-use super::backoff::Backoff;
 use super::demand::{filter_of, is_consumer, prefetch_unit};
 use super::peers::Peers;
-use super::sharing::is_within;
-use super::{Redistribution, asks_for_id, attracts};
+use super::{Redistribution, View, asks_for_id, attracts, is_within};
 use crate::api::{ConnectionId, ConsumerFilter, Readiness, RequestId};
 use crate::catalog::Catalog;
 use crate::limits::{HELD_GETS_MAX, INQUIRY_WAIT, SHORT_HOLD, SILENT_MEMBER_PAUSE};
 use crate::queues::{QueueState, Queues};
-use crate::requests::{Pending, PendingGet, Requests};
+use crate::requests::{Pending, PendingGet};
 use crate::transactions::Transactions;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
@@ -178,15 +176,21 @@ impl Redistribution {
             && (!self.is_suspended
                 || self
                     .remaining
-                    .counts(&self.kept, transactions, get, &filter, now))
+                    .is_in_need(&self.kept, transactions, get, &filter, now))
     }
 
     /// Adds the inquiries to the draft, and releases the gets that need none any more. Returns whether it has seen all.
     pub(super) fn review_held_gets(
         &mut self,
-        (catalog, queues, requests): (&Catalog, &Queues, &Requests),
-        (mark, draft): (&mut Bookmark<RequestId>, &mut Draft),
-        now: Timestamp,
+        View {
+            catalog,
+            queues,
+            requests,
+            now,
+            ..
+        }: View<'_>,
+        mark: &mut Bookmark<RequestId>,
+        draft: &mut Draft,
     ) -> bool {
         let (held, mut found) = (&mut self.held, Vec::new());
         let is_complete = Page::of(GETS_PER_STEP).visit(
@@ -214,15 +218,6 @@ impl Redistribution {
                         .next()
                         .is_some()
             });
-            if hold == Hold::New {
-                if queue.is_some() && !self.demand.backoff(get).is_none_or(Backoff::begin_inquiry) {
-                    continue;
-                }
-            } else if queue.is_none()
-                && let Some(backoff) = self.demand.backoff(get)
-            {
-                backoff.note_answer();
-            }
             let asks = queue.is_some_and(|it| {
                 draft.inquire(catalog, it, &filter_of(get, get.wanted.ids), number)
             });

@@ -3,10 +3,8 @@
 use ferrymq_types::{ObjectId, QueueManagerName, QueueName, Sequence, Timestamp};
 
 use super::scan::{Progress, Scan};
-use super::sharing::is_within;
-use super::{Redistribution, lookup_of};
+use super::{Redistribution, View, is_within, lookup_of};
 use crate::api::Backlogs;
-use crate::catalog::Catalog;
 use crate::limits::{INQUIRY_WAIT, PAUSED_SEARCH_WAIT, PRESENCE_DELAY, PRESENCE_INTERVAL};
 use crate::queues::Queues;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
@@ -51,9 +49,15 @@ impl Redistribution {
     /// Adds the answers to `backlogs`, and returns whether it has seen all. It must run before the review resumes paused scans.
     pub(super) fn review_inquiries(
         &mut self,
-        (catalog, queues): (&Catalog, &Queues),
-        (page, mark, backlogs): (&mut Page, &mut Bookmark<Asker>, &mut Backlogs),
-        now: Timestamp,
+        View {
+            catalog,
+            queues,
+            now,
+            ..
+        }: View<'_>,
+        page: &mut Page,
+        mark: &mut Bookmark<Asker>,
+        backlogs: &mut Backlogs,
     ) -> bool {
         let mut found = Vec::new();
         let is_complete = page.visit(
@@ -104,6 +108,7 @@ impl Redistribution {
         let scans = consumers.flat_map(|(filter, is_idle)| {
             [
                 self.scans.get(id).map(Scan::progress),
+                self.returns.has_stay(id).then_some(Progress::Paused),
                 self.sharing.progress(queue, filter).filter(|_| is_idle),
             ]
         });

@@ -2,10 +2,9 @@
 
 use ferrymq_types::{CorrelationId, MessageDescriptor, ObjectId, QueueName, Timestamp};
 
-use super::Redistribution;
+use super::{Redistribution, View};
 use crate::api::ConnectionId;
 use crate::catalog::Catalog;
-use crate::connections::Connections;
 use crate::entry::Member;
 use crate::limits::{GROUP_REST_WAIT, PRESENCE_INTERVAL, REPLY_WAIT};
 use crate::queues::{QueueState, Queues};
@@ -72,10 +71,14 @@ impl KeptQueues {
     /// Forgets the reasons that have ended. Returns the queues that have none left, and whether it has seen all.
     pub(super) fn review(
         &mut self,
-        queues: &Queues,
-        connections: &Connections,
-        (page, mark): (&mut Page, &mut Bookmark<(ObjectId, Reason)>),
-        now: Timestamp,
+        View {
+            queues,
+            connections,
+            now,
+            ..
+        }: View<'_>,
+        page: &mut Page,
+        mark: &mut Bookmark<(ObjectId, Reason)>,
     ) -> (Vec<ObjectId>, bool) {
         let mut ended = Vec::new();
         let check = |&(queue, reason): &(ObjectId, Reason), until: &Timestamp| {

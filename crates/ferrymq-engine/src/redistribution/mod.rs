@@ -7,8 +7,8 @@
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
 //! - A get that would end without a message is held as a waiting consumer until the members with a backlog have answered.
-//! - Consumers that stop reading before a move ends do not take messages from each other for ever: their announcements back off.
-//! - A suspended member passes on all that can move, except what its consumers have attracted. Outside a hand-over it also keeps
+//! - Consumers that stop reading before a move ends do not take messages from each other for ever: a message that returns unread stays longer each time.
+//! - A suspended member passes on all that can move, except the messages of consumers whose gets have found nothing. Outside a hand-over it also keeps
 //!   its [`KeptQueues`] and the messages that consumers ask for by id. It announces only the consumers whose gets find nothing.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
@@ -16,7 +16,6 @@
 
 mod announcement;
 mod backlogs;
-mod backoff;
 mod claims;
 mod demand;
 mod filters;
@@ -27,6 +26,7 @@ mod pauses;
 mod peers;
 mod prefetch;
 mod remaining;
+mod returns;
 mod review;
 mod room;
 mod scan;
@@ -38,14 +38,16 @@ use std::time::Duration;
 
 use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{ClusterName, CorrelationId, ObjectId, QueueName, Sequence, Timestamp};
+use ferrymq_types::{
+    ClusterName, CorrelationId, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
+};
 
 use crate::api::{ConnectionId, ConsumerFilter, MoveCounts, REMOVED_QUEUE, Readiness, RequestId};
 use crate::bodies::Bodies;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, ID_BIT};
 use crate::limits::{
-    MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SELECTION_ROWS_MAX,
-    SELECTIONS_STEP_MAX, SHARE_PATIENCE,
+    MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SELECTION_ROWS_MAX, SELECTIONS_STEP_MAX,
+    SHARE_PATIENCE,
 };
 use crate::queues::{Equality, JmsId, QueueState, Queues, Wanted, Woken};
 use crate::requests::PendingGet;
@@ -60,13 +62,14 @@ use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
 use remaining::Remaining;
+use returns::Returns;
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
 use split_groups::SplitGroups;
 
 pub(crate) use peers::{Choice, Target, Wish};
-pub(crate) use remaining::Drain;
+pub(crate) use review::View;
 pub(crate) use scan::{Found, Scan};
 pub(crate) use split_groups::Split;
 
@@ -84,6 +87,7 @@ pub(crate) struct Redistribution {
     announcement: Announcement,
     peers: Peers,
     pauses: Pauses,
+    returns: Returns,
     scans: Scans,
     sharing: Sharing,
     split_groups: SplitGroups,
@@ -91,16 +95,12 @@ pub(crate) struct Redistribution {
     heirs: BTreeSet<ObjectId>,
     /// Transmission queues whose channel is gone.
     orphans: Vec<ObjectId>,
-    /// Until when a queue passes nothing on.
+    /// When a message last arrived in vain. Its queue then passes nothing on for a moment.
     rests: BTreeMap<ObjectId, Timestamp>,
     review_at: Option<Timestamp>,
     has_reviewed: bool,
     /// With the time of its next page.
     unfinished_review: Option<(Timestamp, Box<Review>)>,
-    /// The newest queue that has had a message.
-    newest_queue: ObjectId,
-    /// The next dynamic queue for a review to look at, because other members may offer it already.
-    new_queues: Bookmark<ObjectId>,
     /// When the last page of the other members' offers was taken over.
     compared_at: Option<Timestamp>,
     counts: BTreeMap<ObjectId, MoveCounts>,
@@ -127,6 +127,11 @@ impl Claim {
             readiness,
         }
     }
+}
+
+/// A time ahead of `now` counts as long ago: the clock went back.
+fn is_within(at: Option<Timestamp>, period: Duration, now: Timestamp) -> bool {
+    at.is_some_and(|at| at <= now && now.since(at) < period)
 }
 
 /// The message id or correlation id that a selector asks for.
@@ -163,17 +168,19 @@ fn takes_part(catalog: &Catalog, queue: &QueueState) -> bool {
 
 /// As [`takes_part`], or it holds failed messages. Those move only to a waiting consumer.
 fn serves_waiting(catalog: &Catalog, queue: &QueueState) -> bool {
+    // An application's dynamic queue is not the one of that name on another member.
+    let is_common = |name: &QueueName| {
+        is_own_queue_name(catalog.qmgr(), name)
+            && (!name.as_str().starts_with("SYSTEM.")
+                || catalog.qmgr().usage_by_policy(name).is_some())
+    };
     let holds_failed = |definition: &LocalQueue| {
         let name = &definition.base.name;
         catalog.keeps_failed(definition)
             && !matches!(definition.usage, Usage::Poison | Usage::Transmission)
             && definition.base.is_shared()
             && name.as_str() != REMOVED_QUEUE
-            && !(name.as_str().starts_with("SYSTEM.")
- && catalog.is_dynamic(queue.id())
- && catalog.qmgr().usage_by_policy(name).is_none())
-            // An application's dynamic queue is not the one of that name on another member.
-            && (!catalog.is_dynamic(queue.id()) || is_own_queue_name(catalog.qmgr(), name))
+            && (!catalog.is_dynamic(queue.id()) || is_common(name))
     };
     takes_part(catalog, queue)
         || (queue.definition().is_some_and(holds_failed)
@@ -244,12 +251,10 @@ impl Redistribution {
         }
     }
 
-    /// A get begins. With `has_waiters`, other gets wait on its queue.
-    pub(crate) fn note_get(&mut self, get: &PendingGet, has_waiters: bool, now: Timestamp) {
+    /// A get begins.
+    pub(crate) fn note_get(&mut self, get: &PendingGet, now: Timestamp) {
         if self.is_member() {
-            self.sharing.note_get(get.queue);
-            let is_new =
-                self.demand.note_get(get, has_waiters, now) || self.announcement.is_full(get.queue);
+            let is_new = self.demand.note_get(get, now) || self.announcement.is_full(get.queue);
             self.review_demand(is_new, now);
         }
     }
@@ -263,11 +268,11 @@ impl Redistribution {
         now: Timestamp,
     ) {
         if self.is_member() {
-            let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
+            let is_in_need = self.is_suspended.then_some(|filter: &ConsumerFilter| {
                 self.remaining
-                    .counts(&self.kept, transactions, get, filter, now)
+                    .is_in_need(&self.kept, transactions, get, filter, now)
             });
-            let is_new = self.demand.note_miss(get, waiting, counts, now)
+            let is_new = self.demand.note_miss(get, waiting, is_in_need, now)
                 || (demand::takes_any_match(get)
                     && self.sharing.is_news(get.queue, waiting.is_some()));
             self.review_demand(is_new, now);
@@ -275,18 +280,21 @@ impl Redistribution {
     }
 
     /// A get takes its first message.
-    pub(crate) fn note_got(&mut self, get: &PendingGet, message: Sequence, now: Timestamp) {
-        if let Some(backoff) = self.demand.backoff(get) {
-            backoff.note_got(&get.get, message, now);
-        }
+    pub(crate) fn note_got(
+        &mut self,
+        id: RequestId,
+        get: &PendingGet,
+        message: Sequence,
+        now: Timestamp,
+    ) {
+        self.demand.note_got(get, now);
+        self.returns.note_got(id, get.queue, message);
     }
 
-    /// A message that an application has certainly seen is backed out.
-    pub(crate) fn note_failure(&mut self, message: Sequence, now: Timestamp) {
-        if self.is_member() {
-            self.demand.backoffs().note_failure(message);
-            self.review_within(now, PRESENCE_INTERVAL);
-        }
+    /// Nobody waits for the answer to a request any more.
+    pub(crate) fn cancel(&mut self, id: RequestId) {
+        self.announcement.cancel_watch(id);
+        self.returns.note_cancel(id);
     }
 
     fn review_demand(&mut self, is_new: bool, now: Timestamp) {
@@ -306,9 +314,8 @@ impl Redistribution {
         now: Timestamp,
     ) {
         self.scans.note_available(woken.queue, woken.key);
-        if woken.queue > self.newest_queue {
-            self.newest_queue = woken.queue;
-            self.review_soon(now);
+        if self.is_member() && woken.queue.get() & ID_BIT != 0 {
+            self.aim_dynamic(catalog, queues, woken.queue);
         }
         if self.is_member() && self.backlogs.lacks(catalog, queues, woken.queue) {
             self.review_soon(now);
@@ -323,26 +330,28 @@ impl Redistribution {
     /// Another member has moved a message to `queue`.
     pub(crate) fn note_arrival(
         &mut self,
-        queue: &QueueState,
-        sequence: Sequence,
+        sender: &QueueManagerName,
+        (queue, sequence): (&QueueState, Sequence),
         wish: &Wish<'_>,
         now: Timestamp,
     ) {
-        if let Some(consumer) = self
-            .demand
-            .note_arrival(queue.id(), (sequence, &wish.message), now)
-            && self.is_suspended
-        {
-            self.remaining
-                .note_arrival((queue.id(), sequence), consumer, now);
-        }
-        let drain = self.drain_of(queue.id(), [sequence]);
-        if self.claim_here(queue.id(), wish, drain).is_none() {
+        let is_claimed = self
+            .claim_here(queue.id(), wish, self.drains(queue.id()))
+            .is_some();
+        if !is_claimed {
             // The sender's knowledge was out of date, and ours may be too.
-            self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
+            self.rests.insert(queue.id(), now);
+        }
+        // No consumer comes back for a message that a drain has only left here.
+        if is_claimed || self.is_suspended || !self.peers.is_suspended(sender) {
+            self.returns
+                .note_arrival(queue, sequence, wish.message.descriptor(), now);
+        }
+        if self.is_suspended {
+            self.demand.note_arrival(queue.id(), &wish.message);
         }
         let needs_grant = self.announcement.note_arrival(queue.name());
-        self.sharing.note_arrival(queue, sequence, now);
+        self.sharing.note_arrival(queue.id(), sequence, now);
         self.note_put(queue, now);
         self.review_demand(needs_grant, now);
     }
@@ -354,15 +363,17 @@ impl Redistribution {
         }
     }
 
-    /// The claim by which this member keeps a message.
+    /// The claim by which this member keeps a message, also against a drain if it `drains`.
     pub(crate) fn claim_here(
         &self,
         queue: ObjectId,
         wish: &Wish<'_>,
-        drain: Drain,
+        drains: bool,
     ) -> Option<Claim> {
-        let is_served = |it: &ConsumerFilter| {
-            drain == Drain::Skips || (!self.kept.is_overridden() && asks_for_id(it))
+        let is_served = |filter: &ConsumerFilter, is_in_need: bool| {
+            !drains
+                || (is_in_need && !wish.is_delayed)
+                || (!self.kept.is_overridden() && asks_for_id(filter))
         };
         self.demand.claim(queue, &wish.message, is_served)
     }
@@ -396,30 +407,21 @@ impl Redistribution {
         consumers.any(|(filter, _)| filter.ids().group_id == Some(group))
     }
 
-    /// A message of `queue` is on the transmission queue of `target`.
-    pub(crate) fn note_sent(&mut self, queue: &QueueState, target: &Target, now: Timestamp) {
-        self.peers.note_sent(queue.name(), target, now);
+    /// A message of `queue` goes to the transmission queue of `target`. If it moves, it has the sequence number `moved` there.
+    pub(crate) fn note_sent(
+        &mut self,
+        queue: &QueueState,
+        target: &Target,
+        moved: Option<Sequence>,
+        now: Timestamp,
+    ) {
+        self.peers.note_sent(queue.name(), target, moved, now);
         if let Some(prefetch) = self.sharing.prefetch(queue.id()) {
             prefetch.note_sent();
         }
         let counts = self.counts.entry(queue.id()).or_default();
         counts.sent = counts.sent.saturating_add(1);
         self.review_within(now, PRESENCE_INTERVAL);
-    }
-
-    /// A message that was on `queue` leaves for another member.
-    pub(crate) fn note_departure(&mut self, queue: ObjectId, message: Sequence) {
-        self.demand.backoffs().note_departure(queue, message);
-    }
-
-    /// The newest message of `queue` on the transmission queue of `target` has this sequence number there.
-    pub(crate) fn note_last_sent(
-        &mut self,
-        queue: &QueueName,
-        target: &Target,
-        sequence: Sequence,
-    ) {
-        self.peers.note_last_sent(queue, target, sequence);
     }
 
     /// Whether the channel of a transmission queue must wait for a recall.

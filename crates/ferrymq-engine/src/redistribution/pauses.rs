@@ -4,8 +4,7 @@ use std::ops::Bound::Excluded;
 
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
-use super::Redistribution;
-use super::sharing::is_within;
+use super::{Redistribution, is_within};
 use crate::limits::MOVE_PAUSE_MAX;
 use crate::queues::QueueState;
 use crate::work::BTreeMap;

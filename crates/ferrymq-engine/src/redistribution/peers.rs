@@ -10,10 +10,9 @@ use ferrymq_types::{
     ChannelName, CorrelationId, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
 };
 
-use super::Claim;
 use super::filters::Filters;
 use super::scan::Scans;
-use super::sharing::is_within;
+use super::{Claim, is_within};
 use crate::api::{Backlogs, ChannelHealth, ConsumerFilter, Presence, Readiness};
 use crate::catalog::Catalog;
 use crate::entry::hash_id;
@@ -90,6 +89,11 @@ impl Credit {
         }
     }
 
+    /// Whether both the grant and the transmission queue have room for another message.
+    const fn has_room(&self, in_flight: u64) -> bool {
+        in_flight < MOVE_WINDOW && self.used < self.room
+    }
+
     /// The consumers that have a claim on a message.
     fn wanting<'a>(
         &'a self,
@@ -126,6 +130,8 @@ pub(crate) struct Wish<'a> {
     pub(crate) length: u32,
     /// A consumer of all messages has no claim on it.
     pub(crate) is_addressed: bool,
+    /// It is not due yet, so no suspended member keeps or gets it.
+    pub(crate) is_delayed: bool,
 }
 
 /// A member, and the way to it.
@@ -135,6 +141,8 @@ pub(crate) struct Target {
     pub(crate) transmission_queue: ObjectId,
     /// `MAXMSGL` of the channel.
     pub(crate) length_max: u32,
+    /// A drain has chosen it, although it has no consumer for the message.
+    pub(crate) only_stores: bool,
 }
 
 #[derive(Debug)]
@@ -212,6 +220,10 @@ impl Peers {
         })
     }
 
+    pub(super) fn is_suspended(&self, member: &QueueManagerName) -> bool {
+        self.members.get(member).is_some_and(|it| it.is_suspended)
+    }
+
     pub(super) fn is_offered(&self, queue: &QueueName) -> bool {
         self.usable(queue).next().is_some()
     }
@@ -238,17 +250,6 @@ impl Peers {
 
     fn credit(&mut self, queue: &QueueName, member: &QueueManagerName) -> Option<&mut Credit> {
         Some(self.offers.get_mut(queue)?.get_mut(member)?)
-    }
-
-    pub(super) fn note_last_sent(
-        &mut self,
-        queue: &QueueName,
-        target: &Target,
-        sequence: Sequence,
-    ) {
-        if let Some(credit) = self.credit(queue, &target.queue_manager) {
-            credit.last_sent = Some((target.transmission_queue, sequence));
-        }
     }
 
     pub(super) fn take_last_sent(
@@ -286,12 +287,15 @@ impl Peers {
                 .wanting(wish)
                 .map(|(filter, readiness)| Claim::of(filter, credit.rank(filter, *readiness)))
                 .max();
-            let is_wanted = claim > here || (must_leave && !member.is_suspended);
+            let is_wanted = if member.is_suspended {
+                claim > here && !wish.is_delayed
+            } else {
+                claim > here || must_leave
+            };
             if !is_wanted || wish.length > member.length_max {
                 return None;
             }
-            let depth = queues.get(member.transmission_queue)?.in_flight();
-            let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
+            let has_room = credit.has_room(queues.get(member.transmission_queue)?.in_flight());
             let affinity = (descriptor.is_in_group()).then(|| affinity(descriptor.group_id, name));
             let rank = (claim, affinity, has_room, Reverse(member.last_turn));
             Some((rank, name))
@@ -299,9 +303,12 @@ impl Peers {
         match candidates.max_by_key(|(rank, ..)| *rank) {
             None => Choice::Stay,
             Some(((_, _, false, _), ..)) => Choice::Wait,
-            Some((_, name)) => {
+            Some(((claim, ..), name)) => {
                 let name = name.clone();
-                self.take_turn(name).map_or(Choice::Stay, Choice::Move)
+                self.take_turn(name).map_or(Choice::Stay, |mut target| {
+                    target.only_stores = claim.is_none();
+                    Choice::Move(target)
+                })
             }
         }
     }
@@ -314,6 +321,7 @@ impl Peers {
             queue_manager,
             transmission_queue: member.transmission_queue,
             length_max: member.length_max,
+            only_stores: false,
         })
     }
 
@@ -346,8 +354,7 @@ impl Peers {
         wish: &Wish<'_>,
     ) -> BTreeMap<QueueManagerName, Option<u32>> {
         let members = self.usable(queue).filter_map(|(name, member, credit)| {
-            let depth = queues.get(member.transmission_queue)?.in_flight();
-            let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
+            let has_room = credit.has_room(queues.get(member.transmission_queue)?.in_flight());
             let waiting = credit.wanting(wish).filter(|(filter, readiness)| {
                 credit.rank(filter, **readiness) == Readiness::Waiting && !filter.has_ids()
             });
@@ -361,30 +368,33 @@ impl Peers {
     }
 
     /// Chooses a member whose idle consumers have at least this readiness, and have had fewer than `each` messages each.
-    /// It looks either at the standby consumers or at the others.
+    /// Standby consumers come last, and only `with_standby`.
     pub(super) fn choose_idle(
         &mut self,
         queues: &Queues,
         queue: &QueueName,
-        (filter, is_standby): (&ConsumerFilter, bool),
-        (least, each): (Readiness, u32),
+        filter: &ConsumerFilter,
+        (least, with_standby, each): (Readiness, bool, u32),
         now: Timestamp,
     ) -> Option<Target> {
-        let candidates =
-            self.usable(queue).filter_map(|(name, member, credit)| {
-                let fits = credit.standby.contains(filter) == is_standby;
-                let (readiness, consumers) = *credit.idle.get(filter).filter(|_| fits)?;
-                let depth = queues.get(member.transmission_queue)?.in_flight();
-                let shared = credit.shared(readiness, depth, each, now);
-                let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
-                (has_room && readiness >= least && shared < consumers.saturating_mul(each))
-                    .then_some((Reverse(readiness), member.last_turn, name, shared))
-            });
+        let candidates = self.usable(queue).filter_map(|(name, member, credit)| {
+            let (readiness, consumers) = *credit.idle.get(filter)?;
+            let is_standby = credit.standby.contains(filter);
+            let depth = queues.get(member.transmission_queue)?.in_flight();
+            let shared = credit.shared(readiness, depth, each, now);
+            let fits = readiness >= least && (with_standby || !is_standby);
+            (fits && credit.has_room(depth) && shared < consumers.saturating_mul(each)).then_some((
+                is_standby,
+                Reverse(readiness),
+                member.last_turn,
+                name,
+                shared,
+            ))
+        });
         let (name, shared) = candidates
             .min()
-            .map(|(_, _, name, shared)| (name.clone(), shared))?;
-        let credit = self.credit(queue, &name)?;
-        credit.shared = Some((shared.saturating_add(1), now));
+            .map(|(.., name, shared)| (name.clone(), shared))?;
+        self.credit(queue, &name)?.shared = Some((shared.saturating_add(1), now));
         self.take_turn(name)
     }
 
@@ -419,10 +429,19 @@ impl Peers {
         self.take_turn(name)
     }
 
-    pub(super) fn note_sent(&mut self, queue: &QueueName, target: &Target, now: Timestamp) {
+    pub(super) fn note_sent(
+        &mut self,
+        queue: &QueueName,
+        target: &Target,
+        moved: Option<Sequence>,
+        now: Timestamp,
+    ) {
         let name = &target.queue_manager;
         if let Some(credit) = self.credit(queue, name) {
             (credit.used, credit.used_at) = (credit.used.saturating_add(1), now);
+            credit.last_sent = moved
+                .map(|it| (target.transmission_queue, it))
+                .or(credit.last_sent);
         }
         if let Some(member) = self.members.get_mut(name) {
             member.is_busy = true;

@@ -4,8 +4,7 @@
 
 use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 
-use super::sharing::is_within;
-use super::{Redistribution, Target, Wish};
+use super::{Redistribution, Target, Wish, is_within};
 use crate::limits::{PRESENCE_INTERVAL, SLOW_WORK};
 use crate::queues::{QueueState, Queues};
 use crate::requests::PendingGet;

@@ -12,14 +12,16 @@ use super::demand::{Demand, DemandReview};
 use super::inquiries::Asker;
 use super::kept_queues::Reason;
 use super::peers::{Changed, Peers};
+use super::remaining::awaits_reply;
+use super::returns::Returns;
 use super::scan::{Purpose, ScanReview};
-use super::sharing::{Sharing, SharingReview, is_within};
-use super::{Redistribution, lookup_of, serves_waiting};
+use super::sharing::{Sharing, SharingReview};
+use super::{Redistribution, is_within, lookup_of, serves_waiting};
 use crate::api::{Backlogs, ConsumerFilter, Presence, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
-use crate::queues::Queues;
+use crate::queues::{QueueState, Queues};
 use crate::requests::{Pending, PendingGet, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
@@ -27,6 +29,20 @@ use crate::work::{BTreeSet, Bookmark, Page};
 
 /// The pause between the pages of a review, or of offers. Without it, every request would pay for one.
 const PAGE_PAUSE: Duration = Duration::from_millis(1);
+
+/// The rest of the engine, as a review reads it.
+#[derive(Clone, Copy)]
+pub(crate) struct View<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) queues: &'a Queues,
+    pub(crate) routes: &'a Routes,
+    pub(crate) connections: &'a Connections,
+    pub(crate) requests: &'a Requests,
+    pub(crate) transactions: &'a Transactions,
+    /// The newest sequence number.
+    pub(crate) newest: Sequence,
+    pub(crate) now: Timestamp,
+}
 
 /// A review that is under way. Whatever changes behind it asks for the next one.
 #[derive(Debug, Default)]
@@ -37,7 +53,7 @@ pub(super) struct Review {
     demand: DemandReview,
     knows_demand: bool,
     kept: Bookmark<(ObjectId, Reason)>,
-    attracted: Bookmark<(ObjectId, Sequence)>,
+    stays: Bookmark<ObjectId>,
     scans: ScanReview,
     sharing: SharingReview,
     draft: Draft,
@@ -45,7 +61,13 @@ pub(super) struct Review {
 }
 
 /// The state that a change of cluster has replaced.
-pub(super) type Former = (Demand, Peers, Sharing, Option<(Timestamp, Box<Review>)>);
+pub(super) type Former = (
+    Demand,
+    Peers,
+    Sharing,
+    Returns,
+    Option<(Timestamp, Box<Review>)>,
+);
 
 /// Why the messages of a queue may have to be judged again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +95,8 @@ impl Redistribution {
         self.is_suspended = (cluster.as_ref()).is_some_and(|c| attributes.suspended.contains(c));
         if self.is_suspended && !was_suspended {
             self.remaining.note_suspension(now);
+            // Otherwise every round of maintenance would lengthen the stay of a message without a consumer.
+            self.returns.forget_all();
         }
         if cluster != self.cluster {
             self.cluster = cluster;
@@ -80,6 +104,7 @@ impl Redistribution {
                 take(&mut self.demand),
                 take(&mut self.peers),
                 take(&mut self.sharing),
+                take(&mut self.returns),
                 self.unfinished_review.take(),
             )));
             self.review_at = Some(now);
@@ -95,14 +120,13 @@ impl Redistribution {
             all.insert(queue);
         }
         for queue in all {
-            // Its order may have changed, or it may take no part any more.
-            self.sharing.end_scans(catalog, queues, queue);
             if queues.get(queue).is_none() {
                 self.counts.remove(&queue);
                 self.pauses.forget(queue);
-                self.demand.backoffs().forget(queue);
+                self.returns.forget(queue);
             }
-            self.aim(catalog, queues, queue, Cause::Anything);
+            // Its order may have changed, or it may take no part any more.
+            self.judge_again(catalog, queues, queue);
         }
         self.review_soon(now);
     }
@@ -121,7 +145,7 @@ impl Redistribution {
                 |rest| requests.range(rest),
                 |id, pending| {
                     if let Pending::Get(get) = pending {
-                        self.note_get(get, true, now);
+                        self.note_get(get, now);
                         self.note_miss(transactions, get, Some(*id), now);
                     }
                 },
@@ -160,164 +184,110 @@ impl Redistribution {
 
     /// Forgets consumers that have gone, announces the others, and finds the members that cannot be reached.
     /// Each call does one page of that.
-    pub(crate) fn review(
-        &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        (routes, connections, requests, transactions): (
-            &Routes,
-            &Connections,
-            &Requests,
-            &Transactions,
-        ),
-        newest: Sequence,
-        step: &mut Step<'_>,
-    ) {
-        let now = step.now;
+    pub(crate) fn review(&mut self, view: View<'_>, step: &mut Step<'_>) {
         let page = &mut Page::new();
         let mut review = match self.unfinished_review.take() {
             Some((_, review)) => review,
-            None => self.begin_review(catalog, queues, now),
+            None => self.begin_review(view),
         };
-        let has_answered = review.knows_demand
-            || self.review_inquiries(
-                (catalog, queues),
-                (&mut *page, &mut review.inquiries, &mut review.backlogs),
-                now,
-            );
-        let counts = |get: &PendingGet, filter: &ConsumerFilter| {
-            self.remaining
-                .counts(&self.kept, transactions, get, filter, now)
-        };
-        if has_answered
-            && !review.knows_demand
-            && self.demand.review_holders(
-                (connections, requests),
-                (&mut *page, &mut review.demand),
-                now,
-                self.is_suspended.then_some(counts),
-            )
-            && self.review_kept(catalog, queues, connections, (&mut *page, &mut review), now)
-            && self.review_interests(catalog, queues, connections, (&mut *page, &mut review), now)
-            && self.review_held_gets(
-                (catalog, queues, requests),
-                (&mut review.held, &mut review.draft),
-                now,
-            )
-            && self.review_new_queues(catalog, queues, page)
-        {
+        if !review.knows_demand && self.review_consumers(view, page, &mut review) {
             review.knows_demand = true;
-            review.scans = self.review_peers(catalog, queues, routes, now);
+            review.scans = self.review_peers(view);
             let drained = self.peers.draining().filter(|_| !self.is_suspended);
-            review
-                .draft
-                .complete(drained.filter_map(|name| catalog.local(name).ok()));
+            let drained = drained.filter_map(|name| view.catalog.local(name).ok());
+            review.draft.complete(drained);
         }
-        let others = (requests, transactions);
+        let refund = |id| {
+            if let Some(queue) = view.queues.get(id) {
+                self.peers.refund(queue.name(), view.now);
+            }
+        };
         if review.knows_demand
             && !review.is_announced
-            && self.review_scans(queues, page, &mut review.scans, now)
-            && self.review_sharing(
-                catalog,
-                queues,
-                others,
-                (&mut *page, &mut review.sharing, &review.draft),
-                newest,
-                now,
-            )
-            && self.grant_offers(catalog, queues, (&mut *page, &mut review.draft), now)
+            && self.scans.review(page, &mut review.scans, refund)
+            && self.review_sharing(view, page, &mut review.sharing, &review.draft)
+            && self.grant_offers(view, page, &mut review.draft)
         {
             review.is_announced = true;
-            if self.announce(
-                catalog,
-                queues,
-                (&mut review.draft, take(&mut review.backlogs)),
-                step,
-            ) || !self.held.is_empty()
-                || review.sharing.is_unsettled()
-                || review.demand.is_unsettled()
+            if self.announce(view, &mut review.draft, take(&mut review.backlogs), step)
+                || !self.held.is_empty()
+                || review.sharing.is_unsettled
+                || review.demand.is_unsettled
                 || (self.is_suspended && !self.kept.is_empty())
-                || self.remaining.has_messages()
+                || self.returns.has_stays()
                 || self.peers.is_busy()
                 || self.scans.need_review()
                 || !self.rests.is_empty()
             {
-                self.review_within(now, PRESENCE_INTERVAL);
+                self.review_within(view.now, PRESENCE_INTERVAL);
             }
         }
         if !(review.is_announced && self.announcement.clean_up(page, &mut review.draft)) {
-            self.unfinished_review = Some((now.saturating_add(PAGE_PAUSE), review));
+            self.unfinished_review = Some((view.now.saturating_add(PAGE_PAUSE), review));
         }
     }
 
-    fn begin_review(&mut self, catalog: &Catalog, queues: &Queues, now: Timestamp) -> Box<Review> {
+    fn begin_review(&mut self, view: View<'_>) -> Box<Review> {
         self.review_at = None;
-        self.pauses.review(now);
-        let latest = now.saturating_add(MOVE_REST);
+        self.pauses.review(view.now);
         self.rests
-            .retain(|_, until| now < *until && *until <= latest);
+            .retain(|_, since| is_within(Some(*since), MOVE_REST, view.now));
         Box::new(Review {
-            backlogs: self.backlogs.review(catalog, queues, now),
+            backlogs: self.backlogs.review(view.catalog, view.queues, view.now),
             ..Review::default()
         })
     }
 
-    fn review_kept(
-        &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        connections: &Connections,
-        (page, review): (&mut Page, &mut Review),
-        now: Timestamp,
-    ) -> bool {
-        let (released, has_all_queues) =
-            self.kept
-                .review(queues, connections, (&mut *page, &mut review.kept), now);
-        let stays = |queue, connection, filter: &ConsumerFilter| {
-            self.is_suspended
-                && (self.demand.has(queue, filter) || connections.application(connection).is_some())
-        };
-        let (unwanted, has_all_messages) =
-            self.remaining
-                .review(queues, (page, &mut review.attracted), stays, now);
-        if self.is_suspended {
-            for queue in released.into_iter().chain(unwanted) {
-                self.aim(catalog, queues, queue, Cause::Anything);
-            }
+    /// The first half of a review, which collects the consumers to announce. Returns whether it has seen all.
+    fn review_consumers(&mut self, view: View<'_>, page: &mut Page, review: &mut Review) -> bool {
+        if !self.review_inquiries(view, page, &mut review.inquiries, &mut review.backlogs) {
+            return false;
         }
-        has_all_queues && has_all_messages
+        let is_in_need =
+            self.is_suspended
+                .then_some(|get: &PendingGet, filter: &ConsumerFilter| {
+                    self.remaining
+                        .is_in_need(&self.kept, view.transactions, get, filter, view.now)
+                });
+        self.demand
+            .review_holders(view, page, &mut review.demand, is_in_need)
+            && self.review_kept(view, page, &mut review.kept)
+            && self.review_stays(view, page, &mut review.stays)
+            && self.review_interests(view, page, review)
+            && self.review_held_gets(view, &mut review.held, &mut review.draft)
     }
 
-    fn review_interests(
+    fn review_kept(
         &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        connections: &Connections,
-        (page, review): (&mut Page, &mut Review),
-        now: Timestamp,
+        view: View<'_>,
+        page: &mut Page,
+        mark: &mut Bookmark<(ObjectId, Reason)>,
     ) -> bool {
-        let progress = (page, &mut review.demand);
-        let is_complete = self.demand.review(
-            progress,
-            (queues, &self.peers),
-            // A hand-over waits for no job.
-            (self.is_suspended && !self.kept.is_overridden())
-                .then_some(self.remaining.suspended_at()),
-            now,
-            |id, filter, readiness, misses| {
-                if let Some(queue) = queues.get(id) {
-                    self.kept.note_consumer(queue);
-                    let attracts = |it| {
-                        self.remaining
-                            .attracts((&self.kept, connections), (id, filter), it, now)
-                    };
-                    if !self.is_suspended || misses.is_some_and(attracts) {
-                        review.draft.add(catalog, queue, filter, readiness);
-                    }
+        let (released, is_complete) = self.kept.review(view, page, mark);
+        if self.is_suspended {
+            for queue in released {
+                self.aim(view.catalog, view.queues, queue, Cause::Anything);
+            }
+        }
+        is_complete
+    }
+
+    fn review_interests(&mut self, view: View<'_>, page: &mut Page, review: &mut Review) -> bool {
+        let have_stayed = self.remaining.have_stayed(view.now);
+        let announce = |id, filter: &ConsumerFilter, readiness, lacks: bool| {
+            if let Some(queue) = view.queues.get(id) {
+                self.kept.note_consumer(queue);
+                let attracts = || lacks && (have_stayed || awaits_reply(&self.kept, id, filter));
+                if !self.is_suspended || attracts() {
+                    review.draft.add(view.catalog, queue, filter, readiness);
                 }
-            },
-        );
-        for (queue, weaker) in review.demand.take_changed() {
+            }
+        };
+        let page = (page, self.peers.aim_cost());
+        let is_complete = self
+            .demand
+            .review(page, &mut review.demand, view.now, announce);
+        for (queue, weaker) in take(&mut review.demand.changed) {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);
             }
@@ -326,63 +296,22 @@ impl Redistribution {
             } else {
                 Cause::WeakerClaim
             };
-            self.aim(catalog, queues, queue, cause);
+            self.aim(view.catalog, view.queues, queue, cause);
             self.scans.update(queue, |scan| scan.note_changes(&weaker));
         }
         is_complete
     }
 
-    fn review_new_queues(&mut self, catalog: &Catalog, queues: &Queues, page: &mut Page) -> bool {
-        let mut offered = Vec::new();
-        let is_complete = page.visit_nested(
-            &mut self.new_queues,
-            |rest| catalog.dynamic_in(rest),
-            |page, (), id, _| {
-                if queues
-                    .get(*id)
-                    .is_some_and(|q| self.peers.is_offered(q.name()))
-                {
-                    page.spend(self.peers.aim_cost());
-                    offered.push(*id);
-                }
-                true
-            },
-        );
-        for queue in offered {
-            self.aim(catalog, queues, queue, Cause::Nothing);
-        }
-        is_complete
-    }
-
-    fn review_scans(
-        &mut self,
-        queues: &Queues,
-        page: &mut Page,
-        review: &mut ScanReview,
-        now: Timestamp,
-    ) -> bool {
-        self.scans.review(page, review, |id| {
-            if let Some(queue) = queues.get(id) {
-                self.peers.refund(queue.name(), now);
-            }
-        })
-    }
-
-    fn review_peers(
-        &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        routes: &Routes,
-        now: Timestamp,
-    ) -> ScanReview {
+    fn review_peers(&mut self, view: View<'_>) -> ScanReview {
+        let View { queues, now, .. } = view;
         // A restart may have interrupted a recall. No member counts as reachable yet.
         if !std::mem::replace(&mut self.has_reviewed, true) {
             for queue in self.peers.blocked().iter().filter_map(|id| queues.get(*id)) {
                 self.scans.recall(queue, true);
             }
         }
-        self.peers.review(queues, routes, &self.scans, now);
-        self.follow_offers(catalog, queues, now);
+        self.peers.review(queues, view.routes, &self.scans, now);
+        self.follow_offers(view.catalog, queues, now);
 
         let mut blocked = self.peers.blocked();
         blocked.extend(&self.orphans);
@@ -424,6 +353,20 @@ impl Redistribution {
                 self.aim(catalog, queues, queue, cause);
             }
         }
+    }
+
+    /// Other members may have offered a dynamic queue before it existed here, so it gets its scan with a message.
+    pub(super) fn aim_dynamic(&mut self, catalog: &Catalog, queues: &Queues, id: ObjectId) {
+        let is_offered = |queue: &QueueState| self.peers.is_offered(queue.name());
+        if queues.get(id).is_some_and(is_offered) && self.scans.get(id).is_none() {
+            self.aim(catalog, queues, id, Cause::Nothing);
+        }
+    }
+
+    /// Lets all scans of a queue judge every message again.
+    pub(super) fn judge_again(&mut self, catalog: &Catalog, queues: &Queues, queue: ObjectId) {
+        self.sharing.end_scans(catalog, queues, queue);
+        self.aim(catalog, queues, queue, Cause::Anything);
     }
 
     /// Gives a queue the scan that it needs, or none.

@@ -58,7 +58,7 @@ impl Redistribution {
             self.peers
                 .choose_with_room(queues, queue.name(), definition.max_depth, needs_consumer);
         let target = target.filter(|target| length <= u64::from(target.length_max))?;
-        self.note_sent(queue, &target, now);
+        self.note_sent(queue, &target, None, now);
         Some(target)
     }
 }

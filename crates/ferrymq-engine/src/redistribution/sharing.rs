@@ -3,8 +3,6 @@
 //! A member announces which of its consumers are idle. One whose own consumers fall behind sends it as many messages for each
 //! consumer as remain here for each. An announcement outlasts short spells of work, so that steady traffic announces nothing.
 
-use std::time::Duration;
-
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
@@ -13,15 +11,15 @@ use super::demand::{Demand, filter_of, prefetch_unit, takes_any_match};
 use super::filters::Filters;
 use super::prefetch::Prefetch;
 use super::scan::{Progress, Purpose, Scan};
-use super::{Redistribution, Target, serves_waiting};
-use crate::api::{ConsumerFilter, MatchIds, Readiness, RequestId, State};
+use super::{Redistribution, Target, View, is_within, serves_waiting};
+use crate::api::{ConsumerFilter, MatchIds, Readiness, RequestId};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::limits::{
     BACKLOG_STALL, MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETTLED_IDLE,
 };
 use crate::queues::{QueueState, Queues, WaiterKey, Wanted, Woken};
-use crate::requests::{Pending, PendingGet, Requests};
+use crate::requests::{Pending, PendingGet};
 use crate::transactions::Transactions;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
@@ -51,35 +49,10 @@ struct Load {
     arrived_at: Option<Timestamp>,
     /// Since when each get with a selector has waited while its consumer holds messages.
     selecting_since: BTreeMap<RequestId, Timestamp>,
-    /// Since when an arrival has waited for any get.
-    unasked_since: Option<Timestamp>,
     backlog_since: Option<Timestamp>,
-    /// For each idle filter whose share has found no member.
-    stalls: BTreeMap<ConsumerFilter, Stall>,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
     scans: Filters<Scan>,
-}
-
-/// Since when only standby consumers have taken the first message that a filter matches.
-#[derive(Debug)]
-struct Stall {
-    since: Timestamp,
-    /// That message and its expiry, unless it was just sent to one of them.
-    first: Option<(Sequence, Option<Timestamp>)>,
-    seen_at: Timestamp,
-}
-
-impl Stall {
-    /// Whether no consumer has taken its first message. An expiry is no progress.
-    fn continues(&self, queue: &QueueState, now: Timestamp) -> bool {
-        self.first.is_none_or(|(first, expires_at)| {
-            queue
-                .entry(first)
-                .is_some_and(|it| it.state == State::Available)
-                || expires_at.is_some_and(|at| at <= now)
-        })
-    }
 }
 
 #[derive(Debug, Default)]
@@ -92,14 +65,8 @@ struct Idle {
 #[derive(Debug, Default)]
 pub(super) struct SharingReview {
     queues: Bookmark<ObjectId, (Bookmark<WaiterKey>, Waiting)>,
-    is_unsettled: bool,
-}
-
-impl SharingReview {
-    /// Whether idle consumers or backlogs may change unnoticed.
-    pub(super) const fn is_unsettled(&self) -> bool {
-        self.is_unsettled
-    }
+    /// Idle consumers or backlogs may change unnoticed.
+    pub(super) is_unsettled: bool,
 }
 
 /// The waiting gets of one queue, as far as a review has seen them.
@@ -139,11 +106,6 @@ impl Waiting {
     }
 }
 
-/// A time ahead of `now` counts as long ago: the clock went back.
-pub(super) fn is_within(at: Option<Timestamp>, period: Duration, now: Timestamp) -> bool {
-    at.is_some_and(|at| at <= now && now.since(at) < period)
-}
-
 impl Load {
     /// Shows a new message to the scans that may want it. A group is wanted for any of its messages.
     fn mark(&mut self, bodies: &Bodies, woken: Woken, now: Timestamp) {
@@ -169,8 +131,7 @@ impl Load {
         let is_younger = |period| is_within(self.backlog_since, period, now);
         // The other members may have had their shares too, and not have said so yet.
         let is_share = is_within(self.arrived_at, MOVE_REST, now) && is_younger(MOVE_REST);
-        // Otherwise two consumers that ask now and then could take a message from each other for ever.
-        if is_share || is_within(self.unasked_since, POLLING_PERIOD, now) {
+        if is_share {
             None
         } else if is_younger(POLLING_PERIOD) {
             Some(Readiness::Waiting)
@@ -183,10 +144,6 @@ impl Load {
         let first = queue.find(&Wanted::new(MatchIds::default()), None, &BTreeSet::new());
         let is_behind = first.is_some_and(|key| key.sequence <= aged);
         self.backlog_since = is_behind.then_some(self.backlog_since.unwrap_or(now));
-        // A slow poller finds the stall of its previous get.
-        let keeps_old = is_behind && self.stalls.len() <= IDLE_FILTERS_FEW;
-        self.stalls
-            .retain(|_, it| keeps_old || is_within(Some(it.seen_at), BACKLOG_STALL, now));
         self.selecting_since = waiting.selecting_since;
         self.prefetch.review(queue, waiting.has_lag, now);
         self.note_idle(waiting.idle, now);
@@ -233,17 +190,9 @@ impl Sharing {
             .is_some_and(|load| load.backlog_since.is_some())
     }
 
-    pub(super) fn has_arrival_within(
-        &self,
-        queue: ObjectId,
-        period: Duration,
-        now: Timestamp,
-    ) -> bool {
-        is_within(
-            self.loads.get(&queue).and_then(|it| it.arrived_at),
-            period,
-            now,
-        )
+    /// When another member last sent a message.
+    pub(super) fn arrived_at(&self, queue: ObjectId) -> Option<Timestamp> {
+        self.loads.get(&queue)?.arrived_at
     }
 
     /// Returns whether the queue has consumers here.
@@ -263,19 +212,10 @@ impl Sharing {
         true
     }
 
-    pub(super) fn note_arrival(&mut self, queue: &QueueState, sequence: Sequence, now: Timestamp) {
-        if let Some(load) = self.loads.get_mut(&queue.id()) {
+    pub(super) fn note_arrival(&mut self, queue: ObjectId, sequence: Sequence, now: Timestamp) {
+        if let Some(load) = self.loads.get_mut(&queue) {
             load.arrived_at = Some(now);
             load.prefetch.note_arrival(sequence);
-            if queue.waiters().is_empty() && queue.available_len() == 0 {
-                load.unasked_since.get_or_insert(now);
-            }
-        }
-    }
-
-    pub(super) fn note_get(&mut self, queue: ObjectId) {
-        if let Some(load) = self.loads.get_mut(&queue) {
-            load.unasked_since = None;
         }
     }
 
@@ -323,13 +263,12 @@ impl Redistribution {
     /// Finds the idle consumers and the backlogs. Returns whether it has seen all.
     pub(super) fn review_sharing(
         &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        (requests, transactions): (&Requests, &Transactions),
-        (page, review, draft): (&mut Page, &mut SharingReview, &Draft),
-        newest: Sequence,
-        now: Timestamp,
+        view: View<'_>,
+        page: &mut Page,
+        review: &mut SharingReview,
+        draft: &Draft,
     ) -> bool {
+        let (queues, now) = (view.queues, view.now);
         let (sharing, demand) = (&mut self.sharing, &self.demand);
         let over =
             (sharing.aging).take_if(|(_, since)| !is_within(Some(*since), SHARE_PATIENCE, now));
@@ -341,17 +280,17 @@ impl Redistribution {
             &mut review.queues,
             read,
             |page, (mark, waiting), id, queue| {
-                let Some(queue) = queue.filter(|q| serves_waiting(catalog, q)) else {
+                let Some(queue) = queue.filter(|q| serves_waiting(view.catalog, q)) else {
                     sharing.forget(*id);
                     return true;
                 };
                 let load = sharing.loads.entry(*id).or_default();
                 let add = |_: &WaiterKey, id: RequestId| {
-                    if let Some(Pending::Get(get)) = requests.get(id) {
+                    if let Some(Pending::Get(get)) = view.requests.get(id) {
                         waiting.add(
                             (id, &**get),
                             (&mut *load, aged),
-                            (transactions, demand, draft),
+                            (view.transactions, demand, draft),
                             now,
                         );
                     }
@@ -368,8 +307,8 @@ impl Redistribution {
             },
         );
         for queue in reviewed {
-            if queue.depth() > 0 && newest > aged {
-                self.sharing.aging.get_or_insert((newest, now));
+            if queue.depth() > 0 && view.newest > aged {
+                self.sharing.aging.get_or_insert((view.newest, now));
             }
             if self.sharing.has_backlog(queue.id()) {
                 self.peers.refund(queue.name(), now);
@@ -428,39 +367,15 @@ impl Redistribution {
         queues: &Queues,
         queue: &QueueState,
         filter: &ConsumerFilter,
-        (message, expires_at): (Sequence, Option<Timestamp>),
         now: Timestamp,
     ) -> Option<Target> {
-        let load = self.sharing.loads.get_mut(&queue.id())?;
+        let load = self.sharing.loads.get(&queue.id())?;
         let least = load.yields_to(now)?;
         let waiting = u32::try_from(queue.available_len()).unwrap_or(u32::MAX);
         let each = waiting.div_ceil(queue.inputs().max(1)).min(SHARE_MAX);
-        let mut choose = |is_standby| {
-            self.peers.choose_idle(
-                queues,
-                queue.name(),
-                (filter, is_standby),
-                (least, each),
-                now,
-            )
-        };
-        let stall = load.stalls.remove(filter);
-        choose(false).or_else(|| {
-            let stall = stall.filter(|it| it.continues(queue, now));
-            let since = stall.map_or(now, |it| it.since);
-            let target = (now.since(since) >= BACKLOG_STALL)
-                .then(|| choose(true))
-                .flatten();
-            let first = target.is_none().then_some((message, expires_at));
-            load.stalls.insert(
-                filter.clone(),
-                Stall {
-                    since,
-                    first,
-                    seen_at: now,
-                },
-            );
-            target
-        })
+        let with_standby = !is_within(load.backlog_since, BACKLOG_STALL, now);
+        let terms = (least, with_standby, each);
+        self.peers
+            .choose_idle(queues, queue.name(), filter, terms, now)
     }
 }

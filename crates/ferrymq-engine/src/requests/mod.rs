@@ -152,7 +152,7 @@ impl Requests {
                     (&mut p.get.wait_until, p.waiting.as_mut())
                 }
                 Pending::Browse(p) => (&mut p.browse.wait_until, p.waiting.as_mut()),
-                Pending::SenderGet(p) => (&mut p.wait_until, None),
+                Pending::SenderGet(p) => (&mut p.request.wait_until, None),
                 Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_) => continue,
             };
             *asked = asked.map(shift);
@@ -189,7 +189,7 @@ impl Requests {
                 }
             }
             Pending::SenderGet(p) => {
-                if let Some(until) = p.wait_until {
+                if let Some(until) = p.request.wait_until {
                     self.waits.remove(&(until, id));
                 }
             }

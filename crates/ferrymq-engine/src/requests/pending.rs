@@ -9,7 +9,7 @@ use ferrymq_types::{
 
 use super::walk::Walk;
 use crate::api::{
-    Browse, ConnectionId, Cursor, FetchId, Get, Got, HandleId, Move, Operation, Subscribed,
+    Browse, ConnectionId, Cursor, FetchId, Get, Got, HandleId, Move, Operation, Subscribed, request,
 };
 use crate::connections::{BrowseLock, BrowseMove};
 use crate::entry::Key;
@@ -139,18 +139,10 @@ impl Pending {
             Self::Retained(p) => p.connection,
         }
     }
-}
 
-impl Pending {
     /// The queue that a get or a browse reads; of others none.
-    pub(crate) const fn queue(&self) -> ObjectId {
-        match self {
-            Self::Get(p) => p.queue,
-            Self::Browse(p) => p.queue,
-            Self::SenderGet(_) | Self::DeadLetter(_) | Self::Move(_) | Self::Retained(_) => {
-                ObjectId::ZERO
-            }
-        }
+    pub(crate) fn queue(&self) -> ObjectId {
+        self.reader().map_or(ObjectId::ZERO, |it| it.queue)
     }
 
     /// What a get or a browse reads; of others nothing.
@@ -198,11 +190,7 @@ impl Pending {
 #[derive(Debug)]
 pub(crate) struct SenderGet {
     pub(crate) connection: ConnectionId,
-    pub(crate) channel: ChannelName,
-    pub(crate) messages_max: u32,
-    pub(crate) bytes_max: u64,
-    pub(crate) fast: bool,
-    pub(crate) wait_until: Option<Timestamp>,
+    pub(crate) request: request::SenderGet,
     pub(crate) queue: ObjectId,
     /// Messages that are taken, in their order; without a body while it is being read.
     pub(crate) chosen: Vec<Chosen>,
@@ -215,29 +203,6 @@ pub(crate) struct Chosen {
     pub(crate) sequence: Sequence,
     pub(crate) message: Option<Arc<Message>>,
     pub(crate) fast: bool,
-}
-
-impl SenderGet {
-    pub(crate) const fn new(
-        connection: ConnectionId,
-        channel: ChannelName,
-        messages_max: u32,
-        bytes_max: u64,
-        fast: bool,
-        wait_until: Option<Timestamp>,
-    ) -> Self {
-        Self {
-            connection,
-            channel,
-            messages_max,
-            bytes_max,
-            fast,
-            wait_until,
-            queue: ObjectId::ZERO,
-            chosen: Vec::new(),
-            more: false,
-        }
-    }
 }
 
 /// A get that looks for a message, waits for one, or waits for the store.
@@ -317,4 +282,21 @@ pub(crate) struct PendingRetained {
     pub(crate) after: Position,
     /// The answer to a new subscription; none if they were asked for by themselves.
     pub(crate) subscribed: Option<Box<Subscribed>>,
+}
+
+impl PendingRetained {
+    pub(crate) const fn new(
+        connection: ConnectionId,
+        to: Recipient,
+        left: VecDeque<(ObjectId, Sequence)>,
+    ) -> Self {
+        Self {
+            connection,
+            to,
+            left,
+            given: 0,
+            after: Position::ZERO,
+            subscribed: None,
+        }
+    }
 }

@@ -9,16 +9,14 @@ use super::cluster::{Bench, text};
 use super::handles::{self, EXCLUSIVE};
 use super::harness::{C1, C2, correlation, get, put, queue_name, unit};
 use super::redistribution::{
-    arrive, bench, bench_with_group, by_encoding, offer, open, open_selecting, pass, presence,
-    select,
+    arrive, bench, bench_with_group, offer, open, open_selecting, pass, presence, select,
 };
 use super::uniform_flow::{PREFETCH, announce, consume, idle};
 use crate::limits::{
     BACKLOG_STALL, LEAVE_WAIT, POLLING_PERIOD, PRESENCE_INTERVAL, REPLY_WAIT, SUSPENDED_ROOM,
 };
 use crate::{
-    ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply, Settlement,
-    Source, request,
+    ConnectionId, ConsumerFilter, Get, Input, Offer, Readiness, Reply, Settlement, Source, request,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -64,7 +62,7 @@ fn regression_a_reply_queue_is_served_until_its_requests_expire() {
     for order in ["qrs", "qsr", "rqs", "rsq", "sqr", "srq"] {
         for (reply_to, expiry) in [
             ("U", None),
-            ("ALIAS", Some(10 * SECOND)),
+            ("ALIAS", Some(2 * BACKLOG_STALL)),
             ("REMOTE", Some(2 * REPLY_WAIT)),
         ] {
             let mut bench = bench();
@@ -243,7 +241,7 @@ fn regression_a_selector_attracts_messages_at_once_only_if_it_asks_for_an_id() {
             selector,
             ..get("U")
         });
-        assert_eq!(attracts(&mut bench), is_served);
+        assert_eq!(announced(&mut bench).is_some(), is_served);
     }
 }
 
@@ -337,9 +335,8 @@ fn regression_a_waiting_get_attracts_messages_unless_its_connection_is_leaving()
 }
 
 #[test]
-fn regression_only_an_attracted_message_stays_for_a_slow_poller_until_it_disconnects() {
+fn regression_a_slow_poller_keeps_its_messages_for_as_long_as_it_gets_them() {
     let mut bench = bench();
-    connect(&mut bench);
     suspend(&mut bench, "QM1");
     select(&mut bench, &[], 100);
     bench.w.refusal(C1, get("U"));
@@ -348,14 +345,44 @@ fn regression_only_an_attracted_message_stays_for_a_slow_poller_until_it_disconn
         announced(&mut bench),
         Some(Rank::Standby(Readiness::Polling))
     );
-    arrive(&mut bench, put("U", "attracted"));
+    (0..4).for_each(|_| arrive(&mut bench, put("U", "attracted")));
     assert_eq!(announced(&mut bench), None);
-    pass(&mut bench, 2 * REPLY_WAIT);
-    bench.w.put(put("U", "other"));
-    assert_eq!(bench.w.browse_texts("U"), ["attracted"]);
-    bench.w.disconnect(C1);
+    for _ in 0..3 {
+        bench.w.get_text("U");
+        pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+    }
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    pass(&mut bench, 2 * SECOND);
+    assert_eq!(bench.waiting(), [1, 0, 0]);
+}
+
+#[test]
+fn a_waiting_consumer_keeps_no_delayed_message_and_none_goes_to_a_suspended_member() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM1");
+    suspend(&mut bench, "QM3");
+    consume(&mut bench, None);
+    offer(&mut bench, "QM3", "U", Readiness::Waiting);
+    let mut delayed = put("U", "x");
+    delayed.options.deliver_at = bench.w.until(REPLY_WAIT);
+    bench.w.put(delayed);
+    select(&mut bench, &[], 100);
     pass(&mut bench, SECOND);
-    assert_eq!(bench.waiting(), [2, 0, 0]);
+    assert_eq!(bench.waiting(), [1, 0, 0]);
+}
+
+/// If it left meanwhile, the next job would miss it on its way to a third member.
+#[test]
+fn regression_a_message_that_has_just_missed_a_job_waits_for_the_next_one_on_another_member() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM1");
+    select(&mut bench, &[], 100);
+    abandon_get(&mut bench);
+    arrive(&mut bench, put("U", "late"));
+    pass(&mut bench, POLLING_PERIOD + SECOND);
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    offer(&mut bench, "QM3", "U", Readiness::Waiting);
+    assert_eq!(bench.waiting(), [0, 1, 0]);
 }
 
 #[test]
@@ -387,16 +414,6 @@ fn regression_a_consumer_that_comes_after_the_suspension_attracts_at_once() {
     );
 }
 
-#[test]
-fn a_single_get_of_a_connection_that_has_ended_attracts_nothing() {
-    let mut bench = bench();
-    connect(&mut bench);
-    suspend(&mut bench, "QM1");
-    bench.w.refusal(C1, get("U"));
-    bench.w.disconnect(C1);
-    assert!((0..20).all(|_| announced(&mut bench).is_none()));
-}
-
 /// A job disconnects before its get is answered. Returns whether it attracts messages afterwards.
 fn abandon_get(bench: &mut Bench) -> bool {
     let waiting = Get {
@@ -409,63 +426,12 @@ fn abandon_get(bench: &mut Bench) -> bool {
 }
 
 #[test]
-fn regression_an_attracted_message_stays_for_a_job_that_keeps_abandoning_its_get() {
-    for ending in [
-        "consumes",
-        "stops",
-        "stops beside another job",
-        "hand-over",
-        "new suspension",
-        "consumer elsewhere",
-    ] {
-        let mut bench = bench();
-        suspend(&mut bench, "QM1");
-        select(&mut bench, &[], 100);
-        abandon_get(&mut bench);
-        pass(&mut bench, REPLY_WAIT);
-        assert!(abandon_get(&mut bench));
-        // Even a slow move finds it.
-        pass(&mut bench, 2 * BACKLOG_STALL);
-        // Another consumer that comes once wants it too.
-        let mut once = get("U");
-        once.selector = Some(std::sync::Arc::new("colour IS NULL".parse().unwrap()));
-        bench.w.ask(C2, once);
-        (0..2).for_each(|_| arrive(&mut bench, put("U", "attracted")));
-        bench.w.put(put("U", "other"));
-        pass(&mut bench, REPLY_WAIT);
-        assert_eq!(bench.w.browse_texts("U"), ["attracted"; 2], "{ending}");
-        match ending {
-            "consumes" => drop(bench.w.get_text("U")),
-            "stops" => pass(&mut bench, REPLY_WAIT),
-            "stops beside another job" => (0..6).for_each(|_| {
-                let mut selecting = get("U");
-                selecting.selector = Some(by_encoding(9));
-                bench.w.ask(C2, selecting);
-                pass(&mut bench, REPLY_WAIT / 6);
-            }),
-            "hand-over" => _ = bench.w.done(C1, request::DrainAll),
-            "new suspension" => {
-                let resumed = [("RESUME", AttributeValue::List(vec!["C".into()]))];
-                let attributes = resumed.into_iter().collect();
-                bench.apply("QM1", Action::AlterQueueManager { attributes });
-                suspend(&mut bench, "QM1");
-            }
-            _ => offer(&mut bench, "QM2", "U", Readiness::Polling),
-        }
-        pass(&mut bench, POLLING_PERIOD + SECOND);
-        assert_eq!(bench.w.depth("U"), 0, "{ending}");
-    }
-}
-
-#[test]
-fn a_job_attracts_messages_only_from_its_second_run_after_the_suspension() {
+fn regression_every_run_of_a_job_that_abandons_its_get_attracts_messages() {
     let mut bench = bench();
-    bench.w.ask(C2, get("U"));
-    pass(&mut bench, REPLY_WAIT);
     suspend(&mut bench, "QM1");
-    for attracts in [false, true, true] {
-        pass(&mut bench, REPLY_WAIT);
-        assert_eq!(abandon_get(&mut bench), attracts);
+    for pause in [REPLY_WAIT, 2 * POLLING_PERIOD, SECOND] {
+        pass(&mut bench, pause);
+        assert!(abandon_get(&mut bench), "{pause:?}");
     }
 }
 
@@ -512,30 +478,20 @@ fn regression_neither_urgent_puts_nor_slow_polls_hide_a_stall() {
     }
 }
 
-/// Neither a first message without a consumer nor the gets of another selector say anything about a backlog.
 #[test]
-fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
+fn a_suspended_member_gets_a_share_only_of_an_old_backlog() {
     let mut bench = bench();
     suspend(&mut bench, "QM2");
-    let slow = open_selecting(&mut bench, by_encoding(2));
-    let other = open_selecting(&mut bench, by_encoding(3));
-    let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(2)));
-    stand_by(&mut bench, filter);
-    for number in 1..20 {
-        let mut message = put("U", "x");
-        message.descriptor.encoding = number.min(2);
-        // One expires during the stall.
-        message.descriptor.expires_at = bench.w.until(2 * BACKLOG_STALL).filter(|_| number == 5);
-        bench.w.put(message);
+    let slow = open(&mut bench);
+    stand_by(&mut bench, ConsumerFilter::default());
+    for _ in 0..20 {
+        bench.w.put(put("U", "x"));
     }
-    for _ in 0..3 {
+    for _ in 1..BACKLOG_STALL.as_secs() {
         bench.w.ask(C2, slow.clone());
-        for _ in 0..BACKLOG_STALL.saturating_sub(SECOND).as_secs() * 10 {
-            bench.w.ask(C2, other.clone());
-            pass(&mut bench, SECOND / 10);
-        }
-        assert_eq!(bench.waiting(), [0, 0, 0]);
+        pass(&mut bench, SECOND);
     }
+    assert_eq!(bench.waiting(), [0, 0, 0]);
     pass(&mut bench, 2 * SECOND);
     assert_eq!(bench.waiting(), [3, 0, 0]);
 }

@@ -52,6 +52,7 @@ pub(super) fn unit(n: u8) -> UnitOfWorkId {
 
 fn base(id: u64, name: &str) -> QueueBase {
     QueueBase {
+        redirected: None,
         id: ObjectId::new(id),
         name: queue_name(name),
         description: String::new(),

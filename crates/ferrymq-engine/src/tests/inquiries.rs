@@ -19,7 +19,7 @@ use crate::{Backlogs, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Re
 const MOMENT: Duration = PRESENCE_INTERVAL.saturating_mul(3);
 
 /// `member` lists `queue`, and has answered this inquiry.
-pub(super) fn backlog(bench: &mut Bench, member: &str, queue: &str, answer: Option<u64>) {
+fn backlog(bench: &mut Bench, member: &str, queue: &str, answer: Option<u64>) {
     let answer = answer.map(|it| ((queue_name(queue), qmgr_name("QM1")), it));
     let backlogs = Backlogs {
         queues: [queue_name(queue)].into(),

@@ -16,7 +16,6 @@ mod uniform_flow;
 
 mod account;
 mod admin;
-mod backoff;
 mod backout;
 mod branches;
 mod browse;
@@ -58,6 +57,7 @@ mod read_ahead;
 mod receiver;
 mod redelivery;
 mod reroute;
+mod returns;
 mod selector_cost;
 mod selector_model;
 mod selectors;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ferrymq_objects::{NonPersistentClass, Queue, TriggerType};
 use ferrymq_types::{
-    AttributeValue, MessageDescriptor, Position, Priority, ReasonCode, UnitOfWorkId,
+    AttributeValue, MessageDescriptor, Position, Priority, QueueRow, ReasonCode, UnitOfWorkId,
 };
 
 use super::dynamic::{made, with_models};
@@ -263,7 +263,7 @@ fn regression_a_begun_purge_resumes_after_every_write_set() {
             queue: queue_name(queue),
         };
         w.ask(C1, request);
-        let is_dynamic = crate::defines_queue;
+        let is_dynamic = |row: &QueueRow| row.definition.is_some();
         assert!(
             w.rows
                 .queues

@@ -431,6 +431,7 @@ fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
         from: queue_name("PAYROLL"),
         expires_at: None,
         before: FailureRecord::default(),
+        undo: None,
     }));
     let mut moved = put("U", "x");
     moved.descriptor.failure = Some(Box::new(FailureRecord {

@@ -79,11 +79,7 @@ impl Topics {
         name: &TopicName,
         options: OpenOptions,
     ) -> Answer {
-        let to = PublishedTo {
-            topic: resolve_topic(catalog, name)?,
-            alias: None,
-            is_from_another: false,
-        };
+        let to = PublishedTo::of(resolve_topic(catalog, name)?);
         self.open_publisher(catalog, connections, connection, to, options)
     }
 

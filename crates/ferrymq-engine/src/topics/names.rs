@@ -21,6 +21,15 @@ pub(crate) struct PublishedTo {
 }
 
 impl PublishedTo {
+    /// A topic that an application here has named.
+    pub(crate) const fn of(topic: TopicString) -> Self {
+        Self {
+            topic,
+            alias: None,
+            is_from_another: false,
+        }
+    }
+
     /// Whether an alias that led to the topic has `PUT(DISABLED)`.
     pub(crate) fn is_inhibited(&self, objects: &QueueManager) -> bool {
         let Some(name) = &self.alias else {
@@ -51,11 +60,7 @@ impl Topics {
         put: &Put,
     ) -> Result<Option<PublishedTo>, Failure> {
         match &put.object {
-            Object::Topic(name) => Ok(Some(PublishedTo {
-                topic: resolve_topic(catalog, name)?,
-                alias: None,
-                is_from_another: false,
-            })),
+            Object::Topic(name) => Ok(Some(PublishedTo::of(resolve_topic(catalog, name)?))),
             // Only a put with all of its context, as that of a channel, speaks for another queue manager: it is an authority of its own.
             Object::Named(name) if put.context == Context::SetAll => {
                 topic_of_arrival(catalog, name, &put.descriptor.properties)

@@ -154,9 +154,7 @@ impl Subscription {
         let named = self.pattern.levels_named();
         named.is_none_or(|levels| levels >= levels_blocked)
     }
-}
 
-impl Subscription {
     /// Whether it needs a managed queue and has none yet.
     pub(crate) const fn lacks_queue(&self) -> bool {
         self.terms.destination.is_none() && self.managed.is_none()
@@ -174,9 +172,7 @@ impl Subscription {
             (None, None) => ObjectName::local(account_name("")),
         }
     }
-}
 
-impl Subscription {
     /// Whether its selector chooses a message.
     pub(crate) fn wants(
         &self,
@@ -193,9 +189,7 @@ impl Subscription {
             selector.matches(&PublicationFields::new(message, topic))
         })
     }
-}
 
-impl Subscription {
     /// An application's durable subscription, without its queue; `None` if this build cannot read the row.
     pub(crate) fn from_row(catalog: &Catalog, mut row: SubscriptionRow) -> Option<Self> {
         let jms = JmsTerms::take_from(&mut row.definition);

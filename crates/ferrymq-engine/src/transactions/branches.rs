@@ -133,6 +133,7 @@ impl Branches {
                 closed: false,
                 trigger_used: None,
                 faulted: None,
+                purge: None,
                 definition: None,
             };
             changes.push(Change::SetQueue { queue, row });

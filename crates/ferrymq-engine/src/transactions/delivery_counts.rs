@@ -1,6 +1,6 @@
 //! Journals deliveries under syncpoint, so that a crash counts as an attempt (rule U14).
 
-use ferrymq_types::{Change, DeliveryCount, ObjectId, Position, Sequence, UnitOfWorkId};
+use ferrymq_types::{DeliveryCount, ObjectId, Position, Sequence, UnitOfWorkId};
 
 use super::Transactions;
 use super::isolation::DELIVERED_MARK;
@@ -51,14 +51,7 @@ impl Transactions {
             delivery = DELIVERED_MARK;
         }
         let count = delivery.count;
-        let position = journal.write(
-            step,
-            vec![Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            }],
-        );
+        let position = journal.write(step, vec![delivery.change(queue, sequence)]);
         queues.counted(queue, sequence, count, position);
         position
     }
@@ -84,14 +77,8 @@ impl Transactions {
                 && entry.backout_count > 0
                 && !queues.is_last_attempt(catalog, queue, entry.backout_count)
             {
-                self.note_delivery(
-                    catalog,
-                    journal,
-                    queues,
-                    step,
-                    (into, queue, sequence),
-                    &entry,
-                );
+                let locked = (into, queue, sequence);
+                self.note_delivery(catalog, journal, queues, step, locked, &entry);
             }
         }
     }
@@ -119,11 +106,7 @@ impl Transactions {
         }
         let changes = counts
             .iter()
-            .map(|(&(queue, sequence), &count)| Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery: DeliveryCount::of(count),
-            })
+            .map(|(&(queue, sequence), &count)| DeliveryCount::of(count).change(queue, sequence))
             .collect();
         let position = journal.write_any(step, changes);
         for ((queue, sequence), count) in counts {

@@ -12,7 +12,7 @@ use crate::ordered::Ordered;
 use crate::work::{BTreeMap, BTreeSet};
 
 /// A unit of work that is open.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct UnitOfWork {
     pub(crate) connection: ConnectionId,
     /// Whether it is the batch of a receiving channel.
@@ -71,25 +71,7 @@ impl UnitOfWork {
     pub(crate) fn new(connection: ConnectionId) -> Self {
         Self {
             connection,
-            is_batch: false,
-            puts: Vec::new(),
-            gets: Ordered::default(),
-            notes: Vec::new(),
-            triggers: Vec::new(),
-            retains: Vec::new(),
-            moved_handles: BTreeSet::new(),
-            bytes: 0,
-            write_bytes: 0,
-            got: 0,
-            shown: None,
-            idleness: Idleness::default(),
-            deliveries: Deliveries::default(),
-            jms: None,
-            defers_counts: false,
-            failed_calls: 0,
-            first_failure: None,
-            delays: BTreeMap::new(),
-            branch_end: None,
+            ..Self::default()
         }
     }
 
@@ -118,12 +100,12 @@ impl UnitOfWork {
         }
         self.write_bytes = self.write_bytes.saturating_sub(bytes_of_gets(taken.len()));
         for (_, locked) in &taken {
-            let properties = properties_of(locked.row.as_deref());
-            self.write_bytes = self.write_bytes.saturating_sub(properties);
-        }
-        for report in taken.iter().filter_map(|(_, locked)| locked.report) {
-            self.bytes = self.bytes.saturating_sub(report.bytes);
-            self.write_bytes = self.write_bytes.saturating_sub(report.write_bytes);
+            let (bytes, write_bytes) = locked
+                .report
+                .map_or((0, 0), |it| (it.bytes, it.write_bytes));
+            let write_bytes = write_bytes.saturating_add(properties_of(locked.row.as_deref()));
+            self.bytes = self.bytes.saturating_sub(bytes);
+            self.write_bytes = self.write_bytes.saturating_sub(write_bytes);
         }
         Some(taken)
     }

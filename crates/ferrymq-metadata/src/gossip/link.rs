@@ -12,8 +12,8 @@ use ferrymq_proto::gossip_v1::gossip_service_server::GossipService;
 use super::mesh::LinkId;
 use super::{Gossip, Pace};
 use crate::config::PEER_MESSAGE_BYTES_MAX;
-use crate::service::PeerService;
-use crate::types::with_cause;
+use crate::node::service::PeerService;
+use ferrymq_store::with_cause;
 
 /// Closes its link when it is dropped.
 struct OpenLink {

@@ -11,10 +11,11 @@ mod table;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -23,8 +24,7 @@ use tokio_util::sync::CancellationToken;
 use ferrymq_proto::gossip_v1::gossip_service_server::GossipServiceServer;
 
 use crate::config::PEER_MESSAGE_BYTES_MAX;
-use crate::handle::Metadata;
-use crate::peers::lock;
+use crate::node::Metadata;
 use mesh::Mesh;
 
 /// The entries of one node together, in bytes. Each counts its topic, key and value, and 64 bytes more.
@@ -103,7 +103,7 @@ impl Gossip {
         if published.is_ok() {
             return;
         }
-        let mut warned_at = lock(&self.0.warned_at);
+        let mut warned_at = self.0.warned_at.lock();
         if warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             *warned_at = Some(Instant::now());
             tracing::warn!(
@@ -119,8 +119,8 @@ impl Gossip {
     /// Follows the entries of all live nodes, this one included. If several publish a key, the latest publication is shown.
     #[must_use]
     pub fn watch(&self, topic: &'static str) -> watch::Receiver<Entries> {
-        let mut topics = lock(&self.0.topics);
-        let current = || watch::Sender::new(Arc::new(lock(&self.0.mesh).entries(topic)));
+        let mut topics = self.0.topics.lock();
+        let current = || watch::Sender::new(Arc::new(self.0.mesh.lock().entries(topic)));
         topics.entry(topic).or_insert_with(current).subscribe()
     }
 
@@ -175,7 +175,7 @@ impl Gossip {
     }
 
     fn update_watchers(&self) {
-        let topics = lock(&self.0.topics);
+        let topics = self.0.topics.lock();
         let (changed, up) = self.with(|mesh| (mesh.take_changed_topics(), mesh.up()));
         for topic in changed {
             if let Some(watchers) = topics.get(topic.as_str()) {
@@ -188,7 +188,7 @@ impl Gossip {
 
     /// Runs `action` on the mesh, and wakes the tasks if that gave them work.
     fn with<T>(&self, action: impl FnOnce(&mut Mesh) -> T) -> T {
-        let mut mesh = lock(&self.0.mesh);
+        let mut mesh = self.0.mesh.lock();
         let before = mesh.revision();
         let result = action(&mut mesh);
         if mesh.revision() != before {

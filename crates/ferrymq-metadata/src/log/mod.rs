@@ -4,40 +4,37 @@
 //! log: it takes all writes that wait, appends them, syncs once, and answers them in order. So entries, votes, truncations and purges
 //! become durable in the order in which Raft asked for them. A failed sync ends the log, unless the record log recovers from it.
 
-mod replay;
 pub mod sim;
+mod stored;
 mod view;
 mod writer;
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::RangeBounds;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use openraft::{LogIdOptionExt as _, OptionalSend};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use ferrymq_journal::OsDisk;
-use ferrymq_proto::storage_v1 as pb;
+use ferrymq_journal::{Disk, OsDisk};
+use ferrymq_raft::voter::{self, Found, Host, OsHost};
 use ferrymq_store::{RecordLog, StoreError};
-use ferrymq_voter::{Found, LogPoint, OsHost};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
-use crate::consensus::is_new_vote;
-use crate::peers::lock;
-use crate::raft::log_point;
 use crate::shortage::Shortage;
-use crate::types::{Entry, LogId, TypeConfig, Vote};
-use crate::voter_recovery::Voter;
+use crate::types::Voter;
+use crate::types::{Entry, TypeConfig};
+use ferrymq_raft::{LogId, Vote};
+use ferrymq_raft::{half_open, is_new_vote, log_id, log_point};
 
+use stored::Stored;
 pub(crate) use view::LogView;
 pub(crate) use writer::LogThread;
-
-/// Level of the records.
-const VERSION: u32 = 1;
 
 /// What the log holds.
 #[derive(Debug, Clone, Default)]
@@ -56,15 +53,36 @@ impl Contents {
             .or(self.purged)
     }
 
+    /// Whether the log has the entry, or has purged its index.
+    fn has(&self, id: LogId) -> bool {
+        self.purged.is_some_and(|purged| id.index <= purged.index)
+            || (self.entries.get(&id.index)).is_some_and(|entry| entry.log_id == id)
+    }
+
+    /// Compares the log with the voter's record. `applied` is the state machine's last entry.
+    fn open_voter<D: Disk>(
+        &self,
+        disk: &D,
+        host: Arc<dyn Host>,
+        applied: Option<LogId>,
+        has_discarded_tail: bool,
+    ) -> Result<voter::Voter<D>, StoreError> {
+        let found = Found::new(
+            self.vote.map_or(0, |vote| vote.leader_id.term),
+            self.last().max(applied).map(log_point),
+            has_discarded_tail,
+        );
+        voter::Voter::open(disk, host, found, |point| {
+            self.has(log_id(point)) || applied.is_some_and(|id| id.index >= point.index)
+        })
+    }
+
     fn truncate_from(&mut self, index: u64) {
         self.entries.split_off(&index);
     }
 
     fn purge(&mut self, upto: LogId) {
-        self.entries = match upto.index.checked_add(1) {
-            Some(next) => self.entries.split_off(&next),
-            None => BTreeMap::new(),
-        };
+        self.entries.retain(|index, _| *index > upto.index);
         self.purged = self.purged.max(Some(upto));
     }
 }
@@ -91,6 +109,7 @@ enum Job {
 }
 
 /// The Raft log.
+#[derive(Debug)]
 pub(crate) struct LogStorage {
     contents: Arc<Mutex<Contents>>,
     jobs: mpsc::Sender<Job>,
@@ -101,16 +120,10 @@ pub(crate) struct LogReader {
     contents: Arc<Mutex<Contents>>,
 }
 
-impl Debug for LogStorage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LogStorage").finish_non_exhaustive()
-    }
-}
-
 /// A log that was read but not written to yet.
 pub(crate) struct ReadLog<L> {
     log: L,
-    read: replay::Replayed,
+    read: Stored,
     voter: Option<Arc<Voter>>,
 }
 
@@ -120,7 +133,7 @@ impl<L: RecordLog> ReadLog<L> {
     /// # Errors
     /// [`StoreError`]: it cannot be read, or what it holds makes no sense.
     pub(crate) fn read(log: L) -> Result<Self, StoreError> {
-        let read = replay::replay(&log)?;
+        let read = Stored::read(&log)?;
         Ok(Self {
             log,
             read,
@@ -138,22 +151,12 @@ impl<L: RecordLog> ReadLog<L> {
         directory: &Path,
         applied: Option<LogId>,
     ) -> Result<Arc<Voter>, StoreError> {
-        let contents = &self.read.contents;
-        let found = Found::new(
-            contents.vote.map_or(0, |vote| vote.leader_id.term),
-            contents.last().max(applied).map(log_point),
-            self.log.recovered().cut.is_some(),
+        let (disk, host) = (
+            OsDisk::existing(directory),
+            Arc::new(OsHost::new(directory)),
         );
-        let has = |point: LogPoint| {
-            let entry = contents.entries.get(&point.index);
-            entry.is_some_and(|entry| log_point(entry.log_id) == point)
-                || contents
-                    .purged
-                    .max(applied)
-                    .is_some_and(|id| id.index >= point.index)
-        };
-        let host = Arc::new(OsHost::new(directory));
-        let voter = Voter::open(&OsDisk::existing(directory), host, found, has)?;
+        let is_cut = self.log.recovered().cut.is_some();
+        let voter = (self.read.contents).open_voter(&disk, host, applied, is_cut)?;
         Ok(Arc::clone(self.voter.insert(Arc::new(voter))))
     }
 
@@ -169,7 +172,7 @@ impl<L: RecordLog> ReadLog<L> {
 
     /// Whether nothing was ever written.
     pub(crate) fn is_pristine(&self) -> bool {
-        self.read.records == 0 && self.log.recovered().guard.checkpoint.get() == 0
+        !self.read.has_records && self.log.recovered().guard.checkpoint.get() == 0
     }
 
     /// Starts the thread that writes.
@@ -194,7 +197,14 @@ impl<L: RecordLog> ReadLog<L> {
             contents,
             jobs: jobs.clone(),
         };
-        Ok((storage, LogThread::new(thread, jobs, crowding)))
+        Ok((
+            storage,
+            LogThread {
+                thread: Some(thread),
+                jobs,
+                crowding,
+            },
+        ))
     }
 }
 
@@ -204,7 +214,7 @@ fn stopped() -> io::Error {
 
 impl LogStorage {
     pub(crate) fn view(&self) -> LogView {
-        LogView::new(Arc::clone(&self.contents))
+        LogView(Arc::clone(&self.contents))
     }
 
     async fn ask(&self, job: Job) -> io::Result<()> {
@@ -216,7 +226,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     type LogReader = LogReader;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
-        let contents = lock(&self.contents);
+        let contents = self.contents.lock();
         Ok(LogState {
             last_purged_log_id: contents.purged,
             last_log_id: contents.last(),
@@ -230,23 +240,23 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let stored = lock(&self.contents).vote;
+        let stored = self.contents.lock().vote;
         if is_new_vote(stored, vote) {
             let (done, saved) = oneshot::channel();
             self.ask(Job::Vote { vote: *vote, done }).await?;
             saved.await.map_err(|_| stopped())??;
         }
-        lock(&self.contents).vote = Some(*vote);
+        self.contents.lock().vote = Some(*vote);
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        lock(&self.contents).committed = committed;
+        self.contents.lock().committed = committed;
         self.ask(Job::Committed(committed)).await
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        Ok(lock(&self.contents).committed)
+        Ok(self.contents.lock().committed)
     }
 
     async fn append<I>(&mut self, entries: I, done: IOFlushed<TypeConfig>) -> Result<(), io::Error>
@@ -256,7 +266,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
         {
-            let mut contents = lock(&self.contents);
+            let mut contents = self.contents.lock();
             for entry in &entries {
                 contents.entries.insert(entry.log_id.index, entry.clone());
             }
@@ -265,8 +275,8 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
-        let from = last.map_or(0, |id| id.index.saturating_add(1));
-        lock(&self.contents).truncate_from(from);
+        let from = last.next_index();
+        self.contents.lock().truncate_from(from);
         // Raft applies the entries that replace these as soon as this returns: after a crash the log must not be older than the rows.
         let (done, synced) = oneshot::channel();
         self.ask(Job::Truncate { from, done }).await?;
@@ -274,7 +284,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        lock(&self.contents).purge(upto);
+        self.contents.lock().purge(upto);
         self.ask(Job::Purge(upto)).await
     }
 }
@@ -284,20 +294,13 @@ impl RaftLogReader<TypeConfig> for LogReader {
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let bounds = (range.start_bound().cloned(), range.end_bound().cloned());
-        if is_empty(bounds) {
-            return Ok(Vec::new());
-        }
-        let contents = lock(&self.contents);
-        Ok(contents
-            .entries
-            .range(bounds)
-            .map(|(_, e)| e.clone())
-            .collect())
+        let contents = self.contents.lock();
+        let entries = contents.entries.range(half_open(range));
+        Ok(entries.map(|(_, entry)| entry.clone()).collect())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(lock(&self.contents).vote)
+        Ok(self.contents.lock().vote)
     }
 
     /// At most what fits in one message between nodes, and at least one entry.
@@ -306,13 +309,14 @@ impl RaftLogReader<TypeConfig> for LogReader {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        if start >= end {
-            return Ok(Vec::new());
-        }
-        let contents = lock(&self.contents);
+        let contents = self.contents.lock();
         let mut room = PEER_MESSAGE_BYTES_MAX / 2;
         let mut found = Vec::new();
-        for entry in contents.entries.range(start..end).map(|(_, e)| e) {
+        for entry in contents
+            .entries
+            .range(half_open(start..end))
+            .map(|(_, e)| e)
+        {
             let bytes = writer::entry_bytes(entry);
             if !found.is_empty() && (bytes > room || found.len() as u64 >= REPLICATED_ENTRIES_MAX) {
                 break;
@@ -321,32 +325,5 @@ impl RaftLogReader<TypeConfig> for LogReader {
             found.push(entry.clone());
         }
         Ok(found)
-    }
-}
-
-/// Whether no index is inside; `BTreeMap::range` panics on a range that ends before it starts.
-fn is_empty(bounds: (Bound<u64>, Bound<u64>)) -> bool {
-    let first = match bounds.0 {
-        Bound::Included(n) => Some(n),
-        Bound::Excluded(n) => n.checked_add(1),
-        Bound::Unbounded => Some(0),
-    };
-    let end = match bounds.1 {
-        Bound::Included(n) => n.checked_add(1),
-        Bound::Excluded(n) => Some(n),
-        Bound::Unbounded => None,
-    };
-    match (first, end) {
-        (Some(first), Some(end)) => first >= end,
-        (Some(_), None) => false,
-        (None, _) => true,
-    }
-}
-
-/// An empty record of today's level.
-fn record() -> pb::RaftLogRecord {
-    pb::RaftLogRecord {
-        version: VERSION,
-        ..pb::RaftLogRecord::default()
     }
 }

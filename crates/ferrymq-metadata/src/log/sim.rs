@@ -1,112 +1,24 @@
 //! The definitions' log without its thread, for the simulator of storage faults. This is not a supported API.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use openraft::EntryPayload;
 use openraft::storage::IOFlushed;
 use openraft::type_config::TypeConfigExt as _;
-use openraft::vote::RaftLeaderId as _;
-use openraft::{EntryPayload, Membership};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use ferrymq_journal::{Disk, Journal, JournalOptions};
+use ferrymq_raft::sim::{Entry, Payload, Store, Vote, body, count, failed, members, value_of};
+use ferrymq_raft::voter::{Host, LogPoint, Voter};
+use ferrymq_raft::{LogId, log_id, log_point};
 use ferrymq_store::{LogSync as _, RecordLog as _, StoreError};
-use ferrymq_voter::{Found, Host, LogPoint, Voter};
 
+use super::Job;
+use super::stored::Stored;
 use super::writer::Writer;
-use super::{Job, replay};
-use crate::peers::lock;
-use crate::raft::{LeaderId, log_point};
-use crate::types::{self, LogId, PeerNode, Proposal, TypeConfig};
-
-/// A vote, as openraft stores it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Vote {
-    /// Its term.
-    pub term: u64,
-    /// The candidate or leader.
-    pub node: u64,
-    /// Whether `node` was elected.
-    pub committed: bool,
-}
-
-/// What an entry does.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Payload {
-    /// The first entry of a leader.
-    Takeover,
-    /// Adds a value to the contents.
-    Put {
-        /// The number of takeovers before it.
-        epoch: u64,
-        /// The number of puts before it.
-        after: u64,
-        /// Unique in a run.
-        value: u64,
-    },
-    /// One set of voters, or two during a change.
-    Voters(Vec<BTreeSet<u64>>),
-}
-
-/// A log entry.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Its term and index.
-    pub id: LogPoint,
-    /// What it does.
-    pub payload: Payload,
-}
-
-/// The stored form of a value. Every fourth takes several blocks, so that a power cut can tear its record.
-#[must_use]
-pub fn body(value: u64) -> Vec<u8> {
-    let words = if value.is_multiple_of(4) { 600 } else { 2 };
-    value.to_le_bytes().repeat(words)
-}
-
-/// The value that [`body`] stored.
-///
-/// # Errors
-/// [`StoreError::Failed`] if these are other bytes.
-pub fn value_of(bytes: &[u8]) -> Result<u64, StoreError> {
-    let value = bytes.first_chunk().map(|word| u64::from_le_bytes(*word));
-    value
-        .filter(|value| body(*value) == bytes)
-        .ok_or_else(|| failed("a stored value has changed"))
-}
-
-/// The store of one voter of either Raft group. Each change is durable when its call returns, unless noted.
-#[expect(
-    clippy::missing_errors_doc,
-    reason = "each returns what the store reports"
-)]
-pub trait Store<D: Disk>: fmt::Debug {
-    /// Its record of what it acknowledged.
-    fn voter(&self) -> &Voter<D>;
-    /// The vote that was found at the start.
-    fn vote(&self) -> Vote;
-    /// The log that was found at the start, from index 0 on.
-    fn entries(&self) -> Result<Vec<Entry>, StoreError>;
-    /// The number of applied entries.
-    fn applied(&self) -> u64;
-    /// The values that the applied entries have added.
-    fn contents(&self) -> Result<Vec<u64>, StoreError>;
-    /// Stores a vote.
-    fn save_vote(&mut self, vote: Vote) -> Result<(), StoreError>;
-    /// Adds entries to the log.
-    fn append(&mut self, entries: &[Entry]) -> Result<(), StoreError>;
-    /// Removes the entries after `kept`.
-    fn truncate(&mut self, kept: Option<LogPoint>) -> Result<(), StoreError>;
-    /// Applies the next committed entries. This need not be durable.
-    fn apply(&mut self, entries: &[Entry]) -> Result<(), StoreError>;
-    /// Does what the store does after a second without writes.
-    fn idle(&mut self) -> Result<(), StoreError>;
-    /// Makes the rows independent of the applied entries.
-    fn checkpoint(&mut self) -> Result<(), StoreError>;
-    /// Prepares an orderly stop.
-    fn close(&mut self) -> Result<(), StoreError>;
-}
+use crate::types::{self, Proposal, TypeConfig};
 
 /// Stands for the rows of the definitions, which are synced with each applied entry.
 pub type AppliedEntries = Arc<Mutex<Vec<Entry>>>;
@@ -138,27 +50,17 @@ impl<D: Disk> DefinitionsStore<D> {
         options: JournalOptions,
     ) -> Result<Self, StoreError> {
         let mut journal = Journal::open(disk.clone(), options)?;
-        let read = replay::replay(&journal)?;
+        let read = Stored::read(&journal)?;
         let found = read.contents.clone();
-        let applied = lock(&rows).last().map(|entry| log_id(entry.id));
+        let applied = rows.lock().last().map(|entry| log_id(entry.id));
         let index = |id: Option<LogId>| id.map(|id| id.index);
         let is_behind_rows = found.last() < applied;
         if found.purged > applied || is_behind_rows && index(found.last()) >= index(applied) {
             let what = "it does not match the rows";
             return Err(StoreError::corrupt(disk.path(""), None, what));
         }
-        let state = Found::new(
-            found.vote.map_or(0, |vote| vote.leader_id.term()),
-            found.last().max(applied).map(log_point),
-            journal.recovered().cut.is_some(),
-        );
-        let voter = Voter::open(disk, host, state, |id| {
-            Some(id.index) <= index(found.purged.max(applied))
-                || found
-                    .entries
-                    .get(&id.index)
-                    .is_some_and(|entry| log_point(entry.log_id) == id)
-        })?;
+        let is_cut = journal.recovered().cut.is_some();
+        let voter = found.open_voter(disk, host, applied, is_cut)?;
         journal.start()?;
         let mut store = Self {
             syncer: journal.syncer(),
@@ -178,7 +80,7 @@ impl<D: Disk> DefinitionsStore<D> {
         }
         let committed = store.found.committed.map_or(0, |id| id.index + 1);
         let entries = store.entries()?.into_iter();
-        *lock(&store.rows) = entries
+        *store.rows.lock() = entries
             .take_while(|entry| {
                 entry.id.index < committed || Some(entry.id.index) <= index(applied)
             })
@@ -209,16 +111,12 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
     }
 
     fn vote(&self) -> Vote {
-        self.found.vote.map_or_else(Vote::default, |vote| Vote {
-            term: vote.leader_id.term(),
-            node: *vote.leader_id.node_id(),
-            committed: vote.committed,
-        })
+        self.found.vote.map_or_else(Vote::default, Vote::from)
     }
 
     /// The applied entries stand for the snapshot of purged ones.
     fn entries(&self) -> Result<Vec<Entry>, StoreError> {
-        let mut entries = lock(&self.rows).clone();
+        let mut entries = self.rows.lock().clone();
         for (_, entry) in self.found.entries.range(entries.len() as u64..) {
             let payload = match &entry.payload {
                 EntryPayload::Blank => Payload::Takeover,
@@ -240,7 +138,7 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
     }
 
     fn applied(&self) -> u64 {
-        lock(&self.rows).len() as u64
+        self.rows.lock().len() as u64
     }
 
     fn contents(&self) -> Result<Vec<u64>, StoreError> {
@@ -248,20 +146,19 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
             Payload::Put { value, .. } => Some(value),
             Payload::Takeover | Payload::Voters(_) => None,
         };
-        Ok(lock(&self.rows).iter().filter_map(value).collect())
+        Ok(self.rows.lock().iter().filter_map(value).collect())
     }
 
     fn save_vote(&mut self, vote: Vote) -> Result<(), StoreError> {
-        let stored = types::Vote {
-            leader_id: LeaderId::new(vote.term, vote.node),
-            committed: vote.committed,
-        };
-        self.ask(|done| Job::Vote { vote: stored, done })?;
+        self.ask(|done| Job::Vote {
+            vote: vote.into(),
+            done,
+        })?;
         self.voter.note_vote(vote.term)
     }
 
     fn append(&mut self, entries: &[Entry]) -> Result<(), StoreError> {
-        let stored = entries.iter().map(stored_entry).collect::<Result<_, _>>()?;
+        let stored = entries.iter().map(stored_entry).collect();
         let (done, answer) = TypeConfig::oneshot();
         self.run(Job::Append {
             entries: stored,
@@ -288,7 +185,7 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
 
     fn apply(&mut self, entries: &[Entry]) -> Result<(), StoreError> {
         self.run(Job::Committed(entries.last().map(|entry| log_id(entry.id))));
-        lock(&self.rows).extend_from_slice(entries);
+        self.rows.lock().extend_from_slice(entries);
         Ok(())
     }
 
@@ -297,7 +194,7 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
     }
 
     fn checkpoint(&mut self) -> Result<(), StoreError> {
-        let applied = lock(&self.rows).last().map(|entry| log_id(entry.id));
+        let applied = self.rows.lock().last().map(|entry| log_id(entry.id));
         if let Some(applied) = applied {
             self.run(Job::Purge(applied));
         }
@@ -310,37 +207,14 @@ impl<D: Disk> Store<D> for DefinitionsStore<D> {
     }
 }
 
-/// The number of entries of a kind.
-pub fn count(entries: &[Entry], is_counted: impl Fn(&Payload) -> bool) -> u64 {
-    entries
-        .iter()
-        .filter(|entry| is_counted(&entry.payload))
-        .count() as u64
-}
-
-fn stored_entry(entry: &Entry) -> Result<types::Entry, StoreError> {
+fn stored_entry(entry: &Entry) -> types::Entry {
     let payload = match &entry.payload {
         Payload::Takeover => EntryPayload::Blank,
         Payload::Put { value, .. } => EntryPayload::Normal(Proposal(body(*value).into())),
-        Payload::Voters(sets) => {
-            let nodes = sets.iter().flatten().map(|id| (*id, PeerNode::default()));
-            let members = Membership::new(sets.clone(), BTreeMap::from_iter(nodes));
-            EntryPayload::Membership(members.map_err(failed)?)
-        }
+        Payload::Voters(sets) => EntryPayload::Membership(members(sets)),
     };
-    Ok(types::Entry {
+    types::Entry {
         log_id: log_id(entry.id),
         payload,
-    })
-}
-
-fn log_id(id: LogPoint) -> LogId {
-    LogId::new_term_index(id.term, id.index)
-}
-
-/// An error of the simulated store itself.
-pub fn failed(cause: impl ToString) -> StoreError {
-    StoreError::Failed {
-        cause: cause.to_string(),
     }
 }

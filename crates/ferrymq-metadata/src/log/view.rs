@@ -1,34 +1,28 @@
 //! Reads the Raft log without Raft's help.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use openraft::EntryPayload;
+use parking_lot::Mutex;
 
-use super::{Contents, lock};
-use crate::types::{Entry, LogId, Vote};
+use super::Contents;
+use crate::types::Entry;
+use ferrymq_raft::{LogId, Vote};
 
 /// A read-only handle of the log.
 #[derive(Debug)]
-pub(crate) struct LogView(Arc<Mutex<Contents>>);
+pub(crate) struct LogView(pub(super) Arc<Mutex<Contents>>);
 
 impl LogView {
-    pub(super) fn new(contents: Arc<Mutex<Contents>>) -> Self {
-        Self(contents)
-    }
-
     /// The durable vote, and the last entry whether it is synced or not.
     pub(crate) fn position(&self) -> (Option<Vote>, Option<LogId>) {
-        let contents = lock(&self.0);
+        let contents = self.0.lock();
         (contents.vote, contents.last())
     }
 
     /// Whether the log has the entry, or has purged its index.
     pub(crate) fn has(&self, id: LogId) -> bool {
-        let contents = lock(&self.0);
-        contents
-            .purged
-            .is_some_and(|purged| id.index <= purged.index)
-            || (contents.entries.get(&id.index)).is_some_and(|entry| entry.log_id == id)
+        self.0.lock().has(id)
     }
 
     /// The first of a leader's entries that differs from a committed entry of this log. `previous` precedes `entries`, and `applied`
@@ -40,7 +34,7 @@ impl LogView {
         entries: &[Entry],
         applied: Option<LogId>,
     ) -> Option<LogId> {
-        let contents = lock(&self.0);
+        let contents = self.0.lock();
         let is_current = contents.vote.is_none_or(|own| leader >= own);
         let committed = contents.committed.max(applied).filter(|_| is_current)?;
         let sent = entries.iter().map(|e| (e.log_id, Some(&e.payload)));

@@ -29,8 +29,10 @@ use crate::config::APPLIED_AT_ONCE_MAX;
 use crate::placements::Placements;
 use crate::shortage::Shortage;
 use crate::store::{StateBatch, StateStore};
-use crate::types::{LogId, Reply, StoredMembership, TypeConfig, malformed, with_cause};
+use crate::types::{Reply, StoredMembership, TypeConfig};
 use crate::users::Users;
+use ferrymq_raft::LogId;
+use ferrymq_store::with_cause;
 
 use rows::{Applicable, Changes, Loader};
 pub(crate) use snapshot::{SnapshotDirectory, SnapshotFile};
@@ -86,8 +88,9 @@ async fn blocking<T: Send + 'static>(
 }
 
 fn needs_newer_release(index: u64, error: FormatError) -> io::Error {
-    let entry = format!("entry {index} needs a newer release; upgrade this node");
-    malformed(&entry, error)
+    let cause = with_cause(&error);
+    let text = format!("entry {index} needs a newer release; upgrade this node: {cause}");
+    io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
 fn apply_proposed(

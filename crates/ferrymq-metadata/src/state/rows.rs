@@ -28,11 +28,12 @@ use ferrymq_types::{ObjectId, QueueManagerName};
 use crate::codec;
 use crate::placements::Placements;
 use crate::store::StateBatch;
-use crate::types::{
-    LogId, StoredMembership, log_id_from_proto, log_id_to_proto, stored_membership_from_proto,
+use crate::types::StoredMembership;
+use crate::users::{CONFLICT, REPLACED, UserAccount, Users};
+use ferrymq_raft::{
+    LogId, log_id_from_proto, log_id_to_proto, stored_membership_from_proto,
     stored_membership_to_proto,
 };
-use crate::users::{CONFLICT, REPLACED, UserAccount, Users};
 
 /// Level of the rows.
 const VERSION: u32 = 1;
@@ -99,7 +100,7 @@ fn row_key(queue_manager: &QueueManagerName, definition: &DefinitionKey) -> Vec<
                 ObjectClass::DeadLetterRule => key.push(b'd'),
                 ObjectClass::Kept(kind) => {
                     key.push(b'k');
-                    key.extend_from_slice(kind.noun().as_bytes());
+                    key.extend_from_slice(kind.word().as_bytes());
                     key.push(0);
                 }
             }

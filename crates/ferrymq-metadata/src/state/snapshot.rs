@@ -8,9 +8,9 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::Message as _;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -19,7 +19,9 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::crash_point;
 
 use super::rows::{Applicable, Loader, snapshot_row};
-use crate::types::{LogId, StoredMembership, with_cause};
+use crate::types::StoredMembership;
+use ferrymq_raft::LogId;
+use ferrymq_store::with_cause;
 
 const MAGIC: &[u8; 8] = b"FMQSNAP1";
 const VERSION: u32 = 1;
@@ -162,7 +164,7 @@ impl SnapshotDirectory {
     /// Makes a whole file the current snapshot, durably. One that is it already stays it; one that is older than the current one, because
     /// its making took long, is left to vanish.
     fn publish(&self, snapshot: &mut SnapshotFile, last: Option<LogId>) -> io::Result<()> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if *current > last {
             return Ok(());
         }
@@ -193,7 +195,7 @@ impl SnapshotDirectory {
                 ),
             )
         })?;
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         *current = (*current).max(contents.applied);
         Ok(contents)
     }

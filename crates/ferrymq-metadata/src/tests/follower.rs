@@ -4,16 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use tokio::time::timeout;
 
 use super::full_log::Disk;
 use super::{LONG, MemoryState, NoNetwork, blank, config, log_id};
 use crate::config::Member;
-use crate::consensus;
-use crate::handle::Metadata;
-use crate::types::{LogId, StoredMembership, TypeConfig, Vote};
+use crate::node::Metadata;
+use crate::types::{StoredMembership, TypeConfig};
+use ferrymq_raft::consensus;
+use ferrymq_raft::{LogId, Vote};
 
 fn leader() -> Vote {
     Vote::new_committed(3, 2)
@@ -73,15 +74,22 @@ async fn heartbeats_wait_for_no_write_and_still_find_old_leaders_and_missing_ent
     let (old, missing) = (Vote::new_committed(2, 3), log_id(3, 5));
     for (vote, previous, expected) in [
         (leader(), None, Ok(None)),
-        (old, None, Err(StreamAppendError::HigherVote(leader()))),
+        (old, None, Err(AppendError::HigherVote(leader()))),
         (
             leader(),
             Some(missing),
-            Err(StreamAppendError::Conflict(missing)),
+            Err(AppendError::Conflict {
+                log_id: missing,
+                hint: None,
+            }),
         ),
     ] {
         let answer = consensus::heartbeat(&*node.inner, heartbeat(vote, previous));
-        assert_eq!(timeout(LONG, answer).await.unwrap().unwrap(), expected);
+        let mut answer = timeout(LONG, answer).await.unwrap().unwrap();
+        if let Err(AppendError::Conflict { hint, .. }) = &mut answer {
+            *hint = None;
+        }
+        assert_eq!(answer, expected);
     }
     node.shutdown().await;
 }
@@ -92,7 +100,7 @@ async fn only_a_handover_to_a_complete_log_passes_the_lease() {
     disk.set_full(false);
     assert!(consensus::hear_leader(&*node.inner, leader()));
     let last = Some(log_id(2, 0));
-    for (last_log_id, leadership_transfer, expected) in [
+    for (last_log_id, is_handover, expected) in [
         (last, false, false),
         (None, true, false),
         (last, true, true),
@@ -100,7 +108,7 @@ async fn only_a_handover_to_a_complete_log_passes_the_lease() {
         let request = VoteRequest {
             vote: Vote::new(4, 3),
             last_log_id,
-            leadership_transfer,
+            leadership_transfer_from: is_handover.then_some(Vote::new(4, 3)),
         };
         assert!(!consensus::pre_vote(&*node.inner, &request).vote_granted);
         let answer = consensus::vote(&*node.inner, request).await.unwrap();
@@ -133,27 +141,13 @@ async fn a_needless_snapshot_is_acknowledged_only_once_its_entries_are_synced() 
         },
         snapshot: node.inner.snapshots.create().unwrap(),
     };
-    let mut answer = Box::pin(consensus::install_snapshot(
-        &node.inner.raft,
-        leader(),
-        snapshot,
-    ));
+    let mut answer = Box::pin(node.inner.raft.install_full_snapshot(leader(), snapshot));
     assert!(
         timeout(Duration::from_millis(200), &mut answer)
             .await
             .is_err()
     );
     disk.set_full(false);
-    assert_eq!(timeout(LONG, answer).await.unwrap().unwrap(), leader());
-    node.shutdown().await;
-}
-
-#[tokio::test]
-async fn a_commit_of_an_earlier_term_allows_no_change_of_members() {
-    let (node, _disk, _directory) = follower().await;
-    let mut metrics = node.inner.metrics();
-    assert!(!consensus::has_committed_in_term(&metrics));
-    metrics.local_committed = Some(log_id(3, 1));
-    assert!(consensus::has_committed_in_term(&metrics));
+    assert_eq!(timeout(LONG, answer).await.unwrap().unwrap().vote, leader());
     node.shutdown().await;
 }

@@ -21,7 +21,7 @@ pub(super) fn open(
     ReadLog::read(disk.open_log(options))?.start(std::sync::Arc::default())
 }
 
-fn vote(term: u64) -> crate::types::Vote {
+fn vote(term: u64) -> ferrymq_raft::Vote {
     Vote {
         leader_id: LeaderId::new(term, 1),
         committed: true,

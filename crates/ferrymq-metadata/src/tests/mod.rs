@@ -4,6 +4,7 @@ mod codec;
 mod follower;
 mod full_log;
 mod identity;
+mod leader;
 mod log;
 pub(crate) mod node;
 mod plan;
@@ -13,10 +14,11 @@ mod wire;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::EntryPayload;
+use parking_lot::Mutex;
 
 use ferrymq_objects::{Action, AttributeValue, Author, Command, ObjectKind};
 use ferrymq_store::StoreError;
@@ -24,7 +26,8 @@ use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
 use crate::config::{Connecting, Member, MetadataConfig, PeerNetwork};
 use crate::store::{StateBatch, StateStore};
-use crate::types::{Entry, LogId, Proposal};
+use crate::types::{Entry, Proposal};
+use ferrymq_raft::LogId;
 
 /// Long enough for any machine: a test that waits so long has failed.
 const LONG: Duration = Duration::from_secs(60);
@@ -39,18 +42,18 @@ struct MemoryState {
 
 impl StateStore for MemoryState {
     fn scan(&self, visit: &mut crate::VisitRow<'_>) -> Result<(), StoreError> {
-        let rows = self.rows.lock().unwrap().clone();
+        let rows = self.rows.lock().clone();
         rows.iter().try_for_each(|(key, value)| visit(key, value))
     }
 
     fn write(&self, batch: StateBatch) -> Result<(), StoreError> {
         self.disk.check_space()?;
-        if *self.refuse.lock().unwrap() {
+        if *self.refuse.lock() {
             return Err(StoreError::Failed {
                 cause: "the test asked for it".to_owned(),
             });
         }
-        let mut rows = self.rows.lock().unwrap();
+        let mut rows = self.rows.lock();
         for key in batch.deletes {
             rows.remove(&key);
         }

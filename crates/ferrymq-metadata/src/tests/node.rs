@@ -8,8 +8,8 @@ use ferrymq_types::ReasonCode;
 use super::{LONG, MemoryState, NoNetwork, config, create, define};
 use crate::config::{COMMAND_BYTES_MAX, Member};
 use crate::error::{InitializeError, OpenError, ProposeError};
-use crate::handle::Metadata;
-use crate::status::Role;
+use crate::node::Metadata;
+use crate::node::status::Role;
 
 pub(crate) struct Node {
     pub(super) disk: MemoryDisk,
@@ -92,16 +92,13 @@ async fn regression_a_node_starts_with_committed_entries_that_its_full_disk_cann
     let node = Node::new();
     let metadata = node.open().await;
     metadata.propose(&create(1)).await.unwrap();
-    let (before, rows) = (
-        metadata.definitions(),
-        node.rows.rows.lock().unwrap().clone(),
-    );
+    let (before, rows) = (metadata.definitions(), node.rows.rows.lock().clone());
     metadata.propose(&define(2, "A")).await.unwrap();
     metadata.propose(&define(3, "B")).await.unwrap();
     let after = metadata.definitions();
     metadata.shutdown().await;
 
-    *node.rows.rows.lock().unwrap() = rows;
+    *node.rows.rows.lock() = rows;
     node.rows.disk.set_full(true);
     let opened = tokio::time::timeout(LONG, node.open()).await;
     let served = opened.as_ref().map(Metadata::definitions).ok();
@@ -204,12 +201,6 @@ async fn a_node_without_its_peers_refuses_changes_with_9001_and_reads_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_make_no_sense_are_refused() {
-    let node = Node::new();
-    let metadata = node.open().await;
-    // It has made its cluster already: nothing to do.
-    assert_eq!(metadata.initialize(&[]).await, Ok(()));
-    metadata.shutdown().await;
-
     let other = Node::new();
     let mut twice = config(other.path());
     twice.members.push(twice.members[0].clone());

@@ -186,10 +186,7 @@ async fn what_was_applied_is_there_again_after_a_restart_however_it_was_batched(
         assert_eq!(shown(&reopened), shown(&one_by_one));
     }
 
-    assert_eq!(
-        *whole.rows.rows.lock().unwrap(),
-        *single.rows.rows.lock().unwrap()
-    );
+    assert_eq!(*whole.rows.rows.lock(), *single.rows.rows.lock());
     let mut reopened = whole.open().unwrap();
     assert_eq!(shown(&reopened), shown(&machine));
     assert_eq!(reopened.watch().borrow().index, 20);
@@ -218,7 +215,7 @@ async fn u15_nothing_is_shown_that_the_rows_do_not_have() {
         .await
         .unwrap();
     let before = shown(&open);
-    *machine.rows.refuse.lock().unwrap() = true;
+    *machine.rows.refuse.lock() = true;
     apply(&mut open, vec![entry(1, 2, &define(2, "A"))])
         .await
         .unwrap_err();
@@ -256,8 +253,11 @@ async fn inv_r7_a_new_version_of_commands_is_used_from_where_the_log_says_so() {
         let names = queue_manager.queues.keys().map(|q| q.as_str().to_owned());
         names.filter(|name| name.len() == 1).collect::<String>()
     };
-    let early = by("ann", 1, define(2, "A"));
-    let late = by("ann", 1, define(4, "B"));
+    // As an older release wrote them.
+    let [early, late] = [define(2, "A"), define(4, "B")].map(|command| Command {
+        version: 7,
+        ..by("ann", 1, command)
+    });
     apply(
         &mut open,
         vec![entry(1, 1, &create(1)), entry(1, 2, &early)],
@@ -287,11 +287,11 @@ async fn inv_s3_a_lost_row_is_refused_at_open() {
     let machine = Machine::new();
     let mut open = machine.open().unwrap();
     apply(&mut open, some_entries()).await.unwrap();
-    let keys: Vec<Vec<u8>> = machine.rows.rows.lock().unwrap().keys().cloned().collect();
+    let keys: Vec<Vec<u8>> = machine.rows.rows.lock().keys().cloned().collect();
     for key in keys {
-        let lost = machine.rows.rows.lock().unwrap().remove(&key).unwrap();
+        let lost = machine.rows.rows.lock().remove(&key).unwrap();
         assert!(machine.open().is_err(), "{}", String::from_utf8_lossy(&key));
-        machine.rows.rows.lock().unwrap().insert(key, lost);
+        machine.rows.rows.lock().insert(key, lost);
     }
     machine.open().unwrap();
 }
@@ -315,10 +315,7 @@ async fn inv_r2_a_snapshot_makes_another_node_the_same() {
         .await
         .unwrap();
     assert_eq!(shown(&to), shown(&from));
-    assert_eq!(
-        *follower.rows.rows.lock().unwrap(),
-        *leader.rows.rows.lock().unwrap()
-    );
+    assert_eq!(*follower.rows.rows.lock(), *leader.rows.rows.lock());
     assert_eq!(shown(&follower.open().unwrap()), shown(&from));
     let kept = to.get_current_snapshot().await.unwrap().unwrap();
     assert_eq!(kept.meta, snapshot.meta);
@@ -339,11 +336,11 @@ async fn inv_r6_a_snapshot_whose_rows_were_not_written_is_there_at_the_next_star
         .unwrap();
 
     let mut to = follower.open_with(receiving);
-    *follower.rows.refuse.lock().unwrap() = true;
+    *follower.rows.refuse.lock() = true;
     to.install_snapshot(&snapshot.meta, received)
         .await
         .unwrap_err();
-    *follower.rows.refuse.lock().unwrap() = false;
+    *follower.rows.refuse.lock() = false;
 
     let mut again = follower.open().unwrap();
     assert_eq!(again.applied_state().await.unwrap().0, None);
@@ -433,7 +430,7 @@ async fn a_newer_command_version_is_refused_in_the_log_and_in_the_rows() {
         command_version: newer,
         ..Default::default()
     };
-    let mut rows = machine.rows.rows.lock().unwrap();
+    let mut rows = machine.rows.rows.lock();
     // Protobuf takes the last value of a repeated tag.
     state.encode(rows.get_mut(&b"s"[..]).unwrap()).unwrap();
     drop(rows);

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_proto::raft_v1 as wire;
 use futures::{FutureExt as _, StreamExt as _, stream};
@@ -9,15 +9,16 @@ use openraft::network::{NetStreamAppend as _, RPCOption, RaftNetworkFactory as _
 use openraft::raft::AppendEntriesRequest;
 
 use super::{LONG, NoNetwork, blank, config, define, entry, log_id};
-use crate::append_stream::{AppendStream, Failure};
+use crate::append_stream::{AppendStream, Failure, append_to_proto};
 use crate::config::{Connecting, Member, PeerNetwork};
 use crate::identity::Identity;
-use crate::network::{APPEND_RETRY_DELAY, Network, append_to_proto};
+use crate::network::Network;
+use crate::node::service::append_from_proto;
 use crate::peers::Peers;
-use crate::raft::appended_to_proto;
-use crate::service::append_from_proto;
-use crate::types::{Entry, LogId, PeerNode, Proposal, TypeConfig, vote_from_proto};
+use crate::types::{Entry, PeerNode, Proposal, TypeConfig};
 use ferrymq_proto::storage_v1 as pb;
+use ferrymq_raft::appended_to_proto;
+use ferrymq_raft::{LogId, vote_from_proto};
 
 fn request(previous: Option<LogId>, entries: Vec<Entry>) -> AppendEntriesRequest<TypeConfig> {
     AppendEntriesRequest {
@@ -67,70 +68,8 @@ fn entries_that_raft_would_stumble_over_are_refused() {
     assert!(append_from_proto(wire::StreamAppendRequest::default()).is_err());
 }
 
-#[tokio::test]
-async fn an_unreachable_node_is_not_retried_in_a_busy_loop() {
-    let directory = tempfile::tempdir().unwrap();
-    let identity = Identity::open(&config(directory.path()), true).unwrap();
-    let mut network = Network::new(
-        Arc::new(Peers::new(identity, Arc::new(NoNetwork))),
-        &config(directory.path()),
-    );
-    let mut connection = network.new_client(2, &PeerNode::default()).await;
-    let start = Instant::now();
-    let opened = connection.stream_append(stream::empty(), RPCOption::new(LONG));
-    assert!(opened.await.is_err());
-    assert!(start.elapsed() >= APPEND_RETRY_DELAY);
-}
-
-#[test]
-fn a_commit_index_of_a_later_term_is_neither_sent_nor_accepted() {
-    let mut sent = append_to_proto(&AppendEntriesRequest {
-        leader_commit: Some(log_id(4, 9)),
-        ..request(None, vec![])
-    });
-    assert_eq!(sent.leader_commit, None);
-    sent.leader_commit = Some(pb::RaftLogId { term: 4, index: 9 });
-    assert_eq!(append_from_proto(sent).unwrap().leader_commit, None);
-}
-
 fn matched(index: u64) -> wire::StreamAppendResponse {
     appended_to_proto::<TypeConfig>(Ok(Some(log_id(3, index))))
-}
-
-#[tokio::test]
-async fn an_answer_from_before_a_loss_of_entries_does_not_count() {
-    let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path());
-    let identity = Identity::open(&config, true).unwrap();
-    let peers = Arc::new(Peers::new(identity, Arc::new(NoNetwork)));
-    let mut network = Network::new(Arc::clone(&peers), &config);
-    let connection = network.new_client(2, &PeerNode::default()).await;
-    let before = peers.losses(2);
-    assert!(connection.appended(before, matched(7)).await.is_ok());
-    assert!(peers.lost_entry(2, &log_id(3, 7)).is_some());
-    assert!(connection.appended(before, matched(8)).await.is_err());
-    assert!(
-        connection
-            .appended(peers.losses(2), matched(2))
-            .await
-            .is_ok()
-    );
-}
-
-/// A stream that has sent `requests`, and allows an answer no time beyond the transfer.
-async fn sent(requests: Vec<AppendEntriesRequest<TypeConfig>>) -> AppendStream {
-    let (mut appends, _body) = AppendStream::new(stream::iter(requests).boxed(), Duration::ZERO);
-    appends.send_all().await;
-    appends
-}
-
-#[tokio::test]
-async fn a_late_answer_does_not_confirm_the_leader_for_a_later_request() {
-    let commit_notice = request(Some(log_id(3, 0)), vec![]);
-    let mut appends = sent(vec![request(None, vec![blank(3, 0)]), commit_notice]).await;
-    let one_answer = || stream::iter([Ok(matched(0))]);
-    assert!(appends.next(&mut one_answer()).await.is_none());
-    assert!(matches!(appends.next(&mut one_answer()).await, Some(Ok(_))));
 }
 
 #[tokio::test]
@@ -140,7 +79,8 @@ async fn a_large_request_is_allowed_its_transfer_time() {
         ..blank(3, 0)
     };
     let small = request(Some(log_id(3, 0)), vec![blank(3, 1)]);
-    let mut appends = sent(vec![request(None, vec![large]), small]).await;
+    let requests = stream::iter([request(None, vec![large]), small]);
+    let (mut appends, _body) = AppendStream::new(requests.boxed(), Duration::ZERO);
     let late = stream::once(tokio::time::sleep(Duration::from_millis(100)));
     let mut answers = late
         .map(|()| Ok(matched(0)))
@@ -148,10 +88,7 @@ async fn a_large_request_is_allowed_its_transfer_time() {
         .boxed();
     assert!(matches!(appends.next(&mut answers).await, Some(Ok(_))));
     let unanswered = appends.next(&mut answers).await;
-    assert!(matches!(
-        unanswered,
-        Some(Err(Failure::TimedOut(Duration::ZERO)))
-    ));
+    assert!(matches!(unanswered, Some(Err(Failure::TimedOut))));
 }
 
 /// Counts the connections that are asked for. None opens.
@@ -183,7 +120,8 @@ async fn only_the_heartbeats_to_a_voter_have_a_connection_of_their_own() {
     for (id, expected) in [(2, 2), (3, 1)] {
         let entries = network.new_client(id, &node).await;
         for mut client in [entries, network.new_heartbeat_client(id, &node).await] {
-            let opening = client.stream_append(stream::empty(), RPCOption::new(LONG));
+            let opening =
+                client.stream_append(stream::iter([request(None, vec![])]), RPCOption::new(LONG));
             assert!(opening.now_or_never().is_none());
         }
         tokio::task::yield_now().await;

@@ -2,7 +2,7 @@
 
 use ferrymq_types::{ClusterName, Timestamp};
 
-use crate::{ApplicationMember, ApplicationStatus, Statement, display_applications, parse};
+use crate::{ApplicationMember, ApplicationStatus, RuntimeStatus, Statement, parse};
 
 /// Members with this many movable instances of `billing`; `None` is down.
 fn cluster(counts: &[Option<u32>]) -> ApplicationStatus {
@@ -27,7 +27,11 @@ fn shown(status: &ApplicationStatus, command: &str, keyword: &str) -> String {
     let Statement::Display(display) = statement else {
         panic!("{command} is no display");
     };
-    let objects = display_applications(&display, status);
+    let status = RuntimeStatus {
+        applications: status.clone(),
+        ..RuntimeStatus::default()
+    };
+    let objects = crate::display(&display, super::Bench::new().qm1(), &status);
     let text = objects.iter().flat_map(|it| it.lines()).collect::<String>();
     let start = format!(" {keyword}(");
     let values = text.split(&start).skip(1);

@@ -1,9 +1,10 @@
 //! Clusters of queue managers: commands about them, and what DISPLAY shows of others.
 
+use ferrymq_objects::status::ChannelState;
 use ferrymq_objects::{Action, Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
-use crate::{ChannelState, ChannelStatus, RuntimeStatus, Statement, display, parse};
+use crate::{ChannelInstance, RuntimeStatus, Statement, display, parse};
 
 fn read(command: &str) -> String {
     match parse(command) {
@@ -114,12 +115,12 @@ fn display_shows_what_others_of_a_cluster_have() {
         ("QM1", "DEF QL(ORDERS)"),
     ]);
     let name = qm1.clusters.members[1].channel_name().clone();
-    let mut channel = ChannelStatus::new(
+    let mut channel = ChannelInstance::new(
         name,
         ferrymq_objects::ObjectKind::ClusterSenderChannel,
         ChannelState::Inactive,
     );
-    channel.state = ChannelState::Running;
+    channel.status.state = ChannelState::Running;
     let status = RuntimeStatus {
         channels: vec![channel],
         ..RuntimeStatus::default()

@@ -1,12 +1,11 @@
 //! DISPLAY: what is found, what of it is shown, and how.
 
 use ferrymq_objects::ObjectKind;
+use ferrymq_objects::status::{ChannelState, ChannelStatus, QueueStatistics};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, Timestamp, UnitOfWorkId};
 
 use super::Bench;
-use crate::{
-    ChannelState, ChannelStatus, ConnectionStatus, OpenObject, QueueManagerStatus, QueueStatus,
-};
+use crate::{ChannelInstance, ConnectionStatus, Link, OpenObject, QueueManagerStatus};
 
 fn bench() -> Bench {
     let mut b = Bench::new();
@@ -24,60 +23,66 @@ fn bench() -> Bench {
     }
     b.status.queues.insert(
         QueueName::new("ORDERS").unwrap(),
-        QueueStatus {
-            current_depth: 12,
+        QueueStatistics {
+            depth: 12,
             uncommitted: 1,
             input_handles: 2,
             output_handles: 3,
-            oldest_message_age_seconds: Some(60),
-            last_get: None,
+            oldest: Some(Timestamp::ZERO),
             last_put: Some(Timestamp::from_millis(951_782_399_999)),
             delayed: 4,
             held: 5,
             dead: 7,
             unattended: 6,
-            faulted: false,
-            trigger_used: false,
+            ..QueueStatistics::default()
         },
     );
+    b.status.now = Timestamp::from_millis(60_000);
     b
 }
 
-fn sender() -> ChannelStatus {
+fn sender() -> ChannelInstance {
     let name = ChannelName::new("QM1.TO.QM2").unwrap();
-    ChannelStatus {
+    let mut status = ChannelStatus {
         connection_name: "192.0.2.7(1414)".into(),
-        remote_queue_manager: QueueManagerName::new("QM2").ok(),
-        remote_version: 1_020_300,
-        job: "000013B0".into(),
+        partner: QueueManagerName::new("QM2").ok(),
+        partner_version: 1_020_300,
         transmission_queue: QueueName::new("QM2").ok(),
         in_doubt: true,
-        current_luwid: UnitOfWorkId::new([0xab; 16]),
+        current_batch: UnitOfWorkId::new([0xab; 16]),
         current_messages: 4,
-        current_sequence: 104,
-        last_sequence: 100,
-        messages: 104,
-        batches: 3,
-        bytes_sent: 9000,
-        short_retries_left: Some(10),
-        long_retries_left: Some(999_999_999),
+        current_number: 104,
+        last_number: 100,
+        short_retries_left: 10,
+        long_retries_left: 999_999_999,
         started: Some(Timestamp::from_millis(951_782_400_000)),
-        buffers_sent: 9,
-        average_batch_size: Some([4, 3]),
-        network_time: Some([1000, 2000]),
-        queue_time: Some([5000, 0]),
-        messages_available: Some(7),
-        security_protocol: "TLSV13",
-        ssl_cipher: "TLS13_AES_256_GCM_SHA384".into(),
-        batch_size: Some(50),
-        batch_window: Some(4),
-        heartbeat_interval: Some(300),
-        max_message_length: Some(4_194_304),
-        non_persistent_message_speed: Some(ferrymq_objects::MessageSpeed::Fast),
-        ssl_peer: "CN=evil\u{1b}[2J".into(),
-        substate: "MQGET".into(),
-        mca_running: true,
-        ..ChannelStatus::new(name, ObjectKind::SenderChannel, ChannelState::Running)
+        batch_size: 50,
+        batch_window: 4,
+        heartbeat_interval: 300,
+        message_length_max: 4_194_304,
+        fast: true,
+        peer: "CN=evil\u{1b}[2J".into(),
+        substate: "MQGET",
+        ..ChannelStatus::new(name, ChannelState::Running)
+    };
+    let (counters, measures) = (&mut status.counters, &mut status.measures);
+    (counters.messages, counters.batches, counters.bytes_sent) = (104, 3, 9000);
+    measures.batch_size.add(3);
+    measures.batch_size.add(11);
+    measures.network_time.add(1000);
+    measures.queue_time.add(5000);
+    let link = Link {
+        job: "000013B0".into(),
+        frames_sent: 9,
+        cipher_suite: Some("TLS13_AES_256_GCM_SHA384"),
+        ..Link::default()
+    };
+    ChannelInstance {
+        channel_type: ObjectKind::SenderChannel,
+        status,
+        has_agent: true,
+        link,
+        keep_alive: None,
     }
 }
 
@@ -88,8 +93,16 @@ fn show(b: &mut Bench, command: &str) -> String {
 #[test]
 fn one_queue_is_shown_whole() {
     let mut b = bench();
+    let mut shown = b.run("dis q(ORDERS)").objects.remove(0);
+    // The reference page has the attributes that come later.
+    let kind = Some(ObjectKind::LocalQueue);
+    shown.pairs.retain(|(keyword, value)| {
+        !value
+            .as_ref()
+            .is_some_and(|it| ObjectKind::is_default_newer_than(kind, keyword, it, 13))
+    });
     assert_eq!(
-        show(&mut b, "dis q(ORDERS)"),
+        shown.lines().join("\n"),
         "\
 AMQ8409I: Display Queue details.
    QUEUE(ORDERS)                           TYPE(QLOCAL)
@@ -272,15 +285,12 @@ fn a_server_connection_shows_who_is_connected_and_nothing_of_batches() {
     let mut b = bench();
     let name = ChannelName::new("APP.SVRCONN").unwrap();
     let kind = ObjectKind::ServerConnectionChannel;
-    b.status.channels = vec![ChannelStatus {
-        connection_name: "192.0.2.9(40001)".into(),
-        user: "orders".into(),
-        application: Some("billing".into()),
-        conversations: Some(2),
-        messages: 7,
-        mca_running: true,
-        ..ChannelStatus::new(name, kind, ChannelState::Running)
-    }];
+    let mut instance = ChannelInstance::new(name, kind, ChannelState::Running);
+    instance.status.connection_name = "192.0.2.9(40001)".into();
+    instance.status.counters.messages = 7;
+    instance.link.user = "orders".into();
+    instance.link.application = Some(("billing".into(), 2));
+    b.status.channels = vec![instance];
     assert_eq!(
         show(&mut b, "DIS CHS(APP.SVRCONN) ALL"),
         "\
@@ -289,20 +299,21 @@ AMQ8417I: Display Channel Status details.
    BUFSRCVD(0)                             BUFSSENT(0)
    BYTSRCVD(0)                             BYTSSENT(0)
    CHSTADA( )                              CHSTATI( )
-   COMPHDR(NONE,NONE)                      CONNAME(192.0.2.9(40001))
-   CURRENT                                 EXITTIME(0,0)
-   JOBNAME( )                              KAINT(AUTO)
-   LOCLADDR( )                             LSTMSGDA( )
-   LSTMSGTI( )                             MCASTAT(RUNNING)
-   MCAUSER(orders)                         MSGS(7)
-   RAPPLTAG(billing)                       SECPROT(NONE)
-   SSLCERTI( )                             SSLCERTU( )
-   SSLCIPH( )                              SSLKEYDA( )
-   SSLKEYTI( )                             SSLPEER( )
-   SSLRKEYS(0)                             STATUS(RUNNING)
-   STOPREQ(NO)                             SUBSTATE( )
-   CURSHCNV(2)                             MAXSHCNV(999999999)
-   RVERSION( )                             RPRODUCT( )"
+   COMPHDR(NONE,NONE)                      COMPMSG(NONE,NONE)
+   CONNAME(192.0.2.9(40001))               CURRENT
+   EXITTIME(0,0)                           JOBNAME( )
+   KAINT(AUTO)                             LOCLADDR( )
+   LSTMSGDA( )                             LSTMSGTI( )
+   MCASTAT(RUNNING)                        MCAUSER(orders)
+   MSGS(7)                                 RAPPLTAG(billing)
+   SECPROT(NONE)                           SSLCERTI( )
+   SSLCERTU( )                             SSLCIPH( )
+   SSLKEYDA( )                             SSLKEYTI( )
+   SSLPEER( )                              SSLRKEYS(0)
+   STATUS(RUNNING)                         STOPREQ(NO)
+   SUBSTATE( )                             CURSHCNV(2)
+   MAXSHCNV(999999999)                     RVERSION( )
+   RPRODUCT( )"
     );
 }
 
@@ -312,12 +323,20 @@ fn channel_status_is_current_or_saved() {
     let receiver = ChannelName::new("QM2.TO.QM1").unwrap();
     b.status.channels = vec![
         sender(),
-        ChannelStatus::new(
+        ChannelInstance::new(
             receiver,
             ObjectKind::ReceiverChannel,
             ChannelState::Inactive,
         ),
     ];
+    let waiting = QueueStatistics {
+        depth: 11,
+        uncommitted: 4,
+        ..QueueStatistics::default()
+    };
+    b.status
+        .queues
+        .insert(QueueName::new("QM2").unwrap(), waiting);
     assert_eq!(
         show(&mut b, "DIS CHS(QM1.TO.QM2)"),
         "\
@@ -328,7 +347,8 @@ AMQ8417I: Display Channel Status details.
    BUFSSENT(9)                             BYTSRCVD(0)
    BYTSSENT(9000)                          CHSTADA(2000-02-29)
    CHSTATI(00.00.00)                       COMPHDR(NONE,NONE)
-   CONNAME(192.0.2.7(1414))
+   COMPMSG(NONE,NONE)                      COMPRATE(0,0)
+   COMPTIME(0,0)                           CONNAME(192.0.2.7(1414))
    CURLUWID(ABABABABABABABABABABABABABABABAB)
    CURMSGS(4)                              CURRENT
    CURSEQNO(104)                           EXITTIME(0,0)
@@ -339,7 +359,7 @@ AMQ8417I: Display Channel Status details.
    LSTMSGDA( )                             LSTMSGTI( )
    LSTSEQNO(100)                           MAXMSGL(4194304)
    MCASTAT(RUNNING)                        MCAUSER( )
-   MSGS(104)                               NETTIME(1000,2000)
+   MSGS(104)                               NETTIME(1000,1000)
    NPMSPEED(FAST)                          RQMNAME(QM2)
    SECPROT(TLSV13)                         SHORTRTS(10)
    SSLCERTI( )                             SSLCERTU( )
@@ -348,7 +368,7 @@ AMQ8417I: Display Channel Status details.
    SSLRKEYS(0)                             STATUS(RUNNING)
    STOPREQ(NO)                             SUBSTATE(MQGET)
    XBATCHSZ(4,3)                           XMITQ(QM2)
-   XQMSGSA(7)                              XQTIME(5000,0)
+   XQMSGSA(7)                              XQTIME(5000,5000)
    RVERSION(01020300)                      RPRODUCT(FMQ)"
     );
     assert_eq!(
@@ -399,7 +419,6 @@ AMQ8417I: Display Channel Status details.
 fn every_state_of_a_channel_has_its_word() {
     let words: Vec<&str> = [
         ChannelState::Inactive,
-        ChannelState::Initializing,
         ChannelState::Starting,
         ChannelState::Binding,
         ChannelState::Requesting,
@@ -409,11 +428,11 @@ fn every_state_of_a_channel_has_its_word() {
         ChannelState::Retrying,
         ChannelState::Stopped,
     ]
-    .map(ChannelState::word)
+    .map(ChannelState::as_str)
     .to_vec();
     assert_eq!(
         words.join(" "),
-        "INACTIVE INITIALIZING STARTING BINDING REQUESTING RUNNING PAUSED STOPPING RETRYING STOPPED"
+        "INACTIVE STARTING BINDING REQUESTING RUNNING PAUSED STOPPING RETRYING STOPPED"
     );
 }
 
@@ -463,9 +482,9 @@ fn a_depth_trigger_that_was_used_is_shown_as_notrigger() {
     let shown = "DIS QL(ORDERS) TRIGGER TRIGDPTH";
     assert!(show(&mut b, shown).contains(" TRIGGER"));
     let name = QueueName::new("ORDERS").unwrap();
-    let used = QueueStatus {
+    let used = QueueStatistics {
         trigger_used: true,
-        ..QueueStatus::default()
+        ..QueueStatistics::default()
     };
     b.status.queues.insert(name, used);
     assert!(show(&mut b, shown).contains("NOTRIGGER"));
@@ -486,6 +505,7 @@ fn a_running_queue_manager_shows_itself_its_listener_and_who_is_connected() {
             channel: Some(ChannelName::new("APP").unwrap()),
             address: "10.0.0.1".into(),
         }],
+        replicas: None,
         open: vec![OpenObject {
             connection: 0x1f,
             name: "ORDERS".into(),

@@ -1,11 +1,10 @@
 //! What scripts write, what is refused, and that nothing makes the parser stumble.
 
+use ferrymq_objects::status::{StopMode, StopStatus};
 use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind};
 
 use super::{Bench, commands};
-use crate::{
-    DisplayNoun, FilterValue, Operator, Pattern, Requested, Statement, StopMode, StopStatus, parse,
-};
+use crate::{DisplayNoun, FilterValue, Operator, Pattern, Requested, Statement, parse};
 
 /// The statement in its full spelling, `?what` for what we do not have, `!message` for an error.
 fn read(command: &str) -> String {

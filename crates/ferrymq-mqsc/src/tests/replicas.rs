@@ -1,10 +1,9 @@
 //! `ALTER QMGR REPLICAS`.
 
-use ferrymq_objects::{Command, QueueManagerAttributes};
-use ferrymq_types::ReasonCode;
+use ferrymq_objects::QueueManagerAttributes;
 
 use super::{Bench, commands};
-use crate::{export, parse};
+use crate::export;
 
 #[test]
 fn node_names_are_stored_displayed_and_exported_as_typed() {
@@ -52,22 +51,4 @@ fn invalid_node_lists_are_refused() {
         assert_eq!(bench.qm1().attributes.replicas().len(), 5);
     }
     bench.must("ALTER QMGR REPLICAS(b)");
-}
-
-#[test]
-fn replicas_are_refused_until_every_node_knows_them() {
-    let statement = parse("ALTER QMGR REPLICAS(a,b,c)").unwrap();
-    let action = statement.action().unwrap().suited_to(9);
-    assert_eq!(action.replicas().unwrap(), ["a", "b", "c"]);
-    let mut bench = Bench::new();
-    bench.definitions.command_version = 9;
-    let refused = bench.apply(action.clone()).unwrap_err();
-    assert_eq!(refused.reason(), ReasonCode::NODES_TOO_OLD);
-    assert_eq!(
-        bench
-            .definitions
-            .raise_version(Command::VERSION_OF_REPLICAS),
-        []
-    );
-    bench.apply(action).unwrap();
 }

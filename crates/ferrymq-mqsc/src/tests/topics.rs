@@ -1,10 +1,11 @@
 //! DISPLAY of topics and subscriptions that run, and CLEAR TOPICSTR.
 
+use ferrymq_objects::status::{ConnectionId, PublisherStatus, SubscriptionStatus, TopicStatus};
 use ferrymq_objects::{Attributes, KeptObject};
 use ferrymq_types::{CorrelationId, Timestamp};
 
 use super::Bench;
-use crate::{PublisherStatus, Statement, SubscriptionStatus, TopicRuntime, parse};
+use crate::{Statement, parse};
 
 fn subscription(name: &str, topic: &str, connection: Option<u64>) -> SubscriptionStatus {
     SubscriptionStatus {
@@ -14,7 +15,7 @@ fn subscription(name: &str, topic: &str, connection: Option<u64>) -> Subscriptio
         id: CorrelationId::new([0xab; 24]),
         topic: topic.into(),
         destination: "Q".into(),
-        connection,
+        connection: connection.map(ConnectionId),
         messages: 3,
         last_message: Some(Timestamp::from_millis(951_782_399_999)),
         resumed: None,
@@ -25,14 +26,14 @@ fn subscription(name: &str, topic: &str, connection: Option<u64>) -> Subscriptio
 fn bench() -> Bench {
     let mut b = Bench::new();
     b.must("DEFINE TOPIC(FERRY) TOPICSTR('ferry') DEFPSIST(YES)");
-    b.status.topics = TopicRuntime {
+    b.status.topics = TopicStatus {
         subscriptions: vec![
             subscription("s2", "ferry/dover", Some(17)),
             subscription("s1", "bus/#", None),
         ],
         publishers: vec![PublisherStatus {
             topic: "ferry/dover".into(),
-            connection: 18,
+            connection: ConnectionId(18),
             publications: 5,
             last: None,
         }],

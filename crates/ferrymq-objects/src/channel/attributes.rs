@@ -1,102 +1,55 @@
 //! The attribute table of channels.
 
-use ferrymq_types::{ATTRIBUTE_MAX, BATCH_WINDOW_MAX, QueueName};
+use ferrymq_types::{ATTRIBUTE_MAX, AttributeValue, BATCH_WINDOW_MAX, QueueName};
 
-use crate::channel::amqp;
+use super::{
+    Channel, ChannelBase, MessageCompression, MessageSpeed, PutAuthority, ReceiverChannel,
+    RequesterChannel, SenderChannel, ServerChannel, ServerConnectionChannel,
+    SslClientAuthentication, UseDlq,
+};
+use crate::attribute::{AttributeForm, Attributes};
 use crate::channel::defaults::{TRANSMISSION_QUEUE_BLANK, transmission_queue_blank};
+use crate::kind::ObjectKind;
+use crate::kind::ObjectKind::{
+    AmqpChannel as Amqp, ClusterReceiverChannel as ClusRcvr, ClusterSenderChannel as ClusSdr,
+    ReceiverChannel as Rcvr, RequesterChannel as Rqstr, SenderChannel as Sdr, ServerChannel as Svr,
+    ServerConnectionChannel as SvrConn,
+};
 use crate::table::codec::{Milliseconds, Seconds, codec, date, time};
 use crate::table::forms::{
     DESCRIPTION, MESSAGE_LENGTH, NAME, NINES, PRIORITY, SHOWN, YES_NO, number, number_or, one_of,
     text, words,
 };
 use crate::table::reasons::{EXITS, STATISTICS};
-use crate::table::{Part, Row, Tabled, Words, attributes, part};
-use crate::{
-    AmqpChannel, AttributeError, AttributeForm, AttributeValue, Attributes, Channel, ChannelBase,
-    Command, MessageCompression, MessageSpeed, NoEffect, ObjectKind, PutAuthority, ReceiverChannel,
-    RequesterChannel, SenderChannel, ServerChannel, ServerConnectionChannel,
-    SslClientAuthentication, UseDlq,
-};
+use crate::table::{NoEffect, Part, Row, Tabled, Words, attributes, part, uniform};
 
 /// Ends that send messages.
-const SENDER: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::ClusterSenderChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const SENDER: &[ObjectKind] = &[Sdr, Svr, ClusSdr, ClusRcvr];
 /// Those of them that have a transmission queue of their own choice.
-const CHOOSING: &[ObjectKind] = &[ObjectKind::SenderChannel, ObjectKind::ServerChannel];
+const CHOOSING: &[ObjectKind] = &[Sdr, Svr];
 /// Channels of clusters.
-const CLUSTER: &[ObjectKind] = &[
-    ObjectKind::ClusterSenderChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const CLUSTER: &[ObjectKind] = &[ClusSdr, ClusRcvr];
 /// Ends that receive messages.
-pub(crate) const RECEIVER: &[ObjectKind] = &[
-    ObjectKind::ReceiverChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const RECEIVER: &[ObjectKind] = &[Rcvr, Rqstr, ClusRcvr];
+const CONNECTION: &[ObjectKind] = &[SvrConn];
+const AMQP: &[ObjectKind] = &[Amqp];
 /// Where applications connect.
-const CONNECTION: &[ObjectKind] = &[ObjectKind::ServerConnectionChannel];
+const CLIENTS: &[ObjectKind] = &[SvrConn, Amqp];
 /// Both ends of message channels.
-const MESSAGE: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ReceiverChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterSenderChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const MESSAGE: &[ObjectKind] = &[Sdr, Rcvr, Svr, Rqstr, ClusSdr, ClusRcvr];
 /// Ends that connect.
-const CALLING: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterSenderChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const CALLING: &[ObjectKind] = &[Sdr, Svr, Rqstr, ClusSdr, ClusRcvr];
 /// Ends that somebody connects to.
-const ACCEPTING: &[ObjectKind] = &[
-    ObjectKind::ReceiverChannel,
-    ObjectKind::ServerConnectionChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const ACCEPTING: &[ObjectKind] = &[Rcvr, SvrConn, Amqp, Svr, Rqstr, ClusRcvr];
 /// Ends that do something on behalf of a user.
-const WITH_USER: &[ObjectKind] = &[
-    ObjectKind::ReceiverChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ServerConnectionChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const WITH_USER: &[ObjectKind] = &[Rcvr, Rqstr, SvrConn, Amqp, ClusRcvr];
 /// Ends that do nothing but send.
-const ONLY_SENDING: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::ClusterSenderChannel,
-];
-const NOT_CLUSTER_SENDER: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ReceiverChannel,
-    ObjectKind::ServerConnectionChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
-const EVERY: &[ObjectKind] = &[
-    ObjectKind::SenderChannel,
-    ObjectKind::ReceiverChannel,
-    ObjectKind::ServerConnectionChannel,
-    ObjectKind::ServerChannel,
-    ObjectKind::RequesterChannel,
-    ObjectKind::ClusterSenderChannel,
-    ObjectKind::ClusterReceiverChannel,
-];
+const ONLY_SENDING: &[ObjectKind] = &[Sdr, Svr, ClusSdr];
+const NOT_CLUSTER_SENDER: &[ObjectKind] = &[Sdr, Rcvr, SvrConn, Amqp, Svr, Rqstr, ClusRcvr];
+const NOT_AMQP: &[ObjectKind] = &[Sdr, Rcvr, SvrConn, Svr, Rqstr, ClusSdr, ClusRcvr];
+const EVERY: &[ObjectKind] = &[Sdr, Rcvr, SvrConn, Amqp, Svr, Rqstr, ClusSdr, ClusRcvr];
 
-pub(super) const BASE: Part<Channel, ChannelBase> = Part {
+const BASE: Part<Channel, ChannelBase> = Part {
     get: |c| Some(c.base()),
     get_mut: |c| Some(c.base_mut()),
 };
@@ -114,8 +67,8 @@ const RCVR: Part<Channel, ReceiverChannel> = part!(
 );
 const SVR: Part<Channel, ServerChannel> = part!(Channel::Server(c) => *c);
 const RQSTR: Part<Channel, RequesterChannel> = part!(Channel::Requester(c) => *c);
-pub(super) const SVRCONN: Part<Channel, ServerConnectionChannel> =
-    part!(Channel::ServerConnection(c) => *c);
+const SVRCONN: Part<Channel, ServerConnectionChannel> =
+    part!(Channel::ServerConnection(c) | Channel::Amqp(c) => *c);
 
 const SIX_DIGITS: AttributeForm = number(0, 999_999);
 pub(crate) const HEADERS: AttributeForm = AttributeForm::WordList(&["NONE", "SYSTEM"]);
@@ -134,6 +87,10 @@ const OF_APPLICATIONS: NoEffect = NoEffect::new("client traffic is not compresse
 const KEEP_ALIVE: NoEffect =
     NoEffect::new("keepalive is always on, and HBINT sets how soon a dead partner is detected");
 const ADDRESSES: NoEffect = NoEffect::new("the operating system chooses the local address");
+const AMQP_ADDRESSES: NoEffect = NoEffect::missed("the node listens on the address of listen.amqp");
+const CLIENT_IDS: NoEffect = NoEffect::missed(
+    "a client id is not verified and cannot be the user; the channel admits nobody while this is set",
+);
 const TASKS: NoEffect = NoEffect::new("channels run as tasks inside the node process");
 const TRANSPORTS: NoEffect = NoEffect::new("TCP is the only transport");
 const PROPERTIES: NoEffect = NoEffect::new("properties always travel with their message");
@@ -145,17 +102,13 @@ const POLICIES: NoEffect = NoEffect::missed(
 const GUARDING_EXITS: NoEffect =
     NoEffect::missed("user exits are not called; the channel admits nobody while this is set");
 
-pub(super) fn uniform_mark(channel: &Channel) -> Option<AttributeValue> {
-    crate::uniform::mark(&channel.base().kept)
-}
-
-pub(super) fn set_uniform_mark(channel: &mut Channel, value: &AttributeValue) -> Option<()> {
+fn set_uniform_mark(channel: &mut Channel, value: &AttributeValue) -> Option<()> {
     let default = if CLUSTER.contains(&channel.kind()) {
         "NO"
     } else {
         "YES"
     };
-    crate::uniform::set_mark(&mut channel.base_mut().kept, value, default)
+    uniform::set_mark(&mut channel.base_mut().kept, value, default)
 }
 
 // Source: IBM MQ, "DEFINE CHANNEL": defaults and ranges by channel type.
@@ -163,6 +116,9 @@ attributes! {
     Channel;
     ALTDATE: EVERY, SHOWN => computed(|o| Some(date(o.base().altered)));
     ALTTIME: EVERY, SHOWN => computed(|o| Some(time(o.base().altered)));
+    AMQPKA: AMQP, number_or("AUTO", 0, 999_999_999) => sparse("AUTO");
+    // FerryMQ only.
+    AUTOQ: AMQP, NAME => sparse("");
     BATCHHB: SENDER, SIX_DIGITS => field(SDR, batch_heartbeat_interval as Milliseconds);
     BATCHINT: SENDER, NINES => field(SDR, batch_interval as Milliseconds);
     BATCHLIM: SENDER, SIX_DIGITS => field(SDR, batch_data_limit);
@@ -175,28 +131,29 @@ attributes! {
     CLWLPRTY: CLUSTER, PRIORITY => sparse("0");
     CLWLRANK: CLUSTER, PRIORITY => sparse("0");
     CLWLWGHT: CLUSTER, number(1, 99) => sparse("50");
-    COMPHDR: EVERY, HEADERS => ignored("NONE", COMPRESSION);
-    COMPMSG: MESSAGE, AttributeForm::WordList(MessageCompression::WORDS) => field(SDR | RCVR, message_compression).since(Command::VERSION_OF_KEPT);
+    COMPHDR: NOT_AMQP, HEADERS => ignored("NONE", COMPRESSION);
+    COMPMSG: MESSAGE, AttributeForm::WordList(MessageCompression::WORDS) => field(SDR | RCVR, message_compression);
     COMPMSG: CONNECTION, MESSAGES => ignored("NONE", OF_APPLICATIONS);
     CONNAME: CALLING, AttributeForm::ConnectionName => field(SDR | RQSTR, connection_name);
     CONVERT: SENDER, YES_NO => sparse("NO");
     DESCR: EVERY, DESCRIPTION => field(BASE, description);
     DISCINT: SENDER, SIX_DIGITS => field(SDR, disconnect_interval as Seconds);
     DISCINT: CONNECTION, number(0, 999_999) => ignored("0", SHARING);
-    HBINT: EVERY, SIX_DIGITS => field(BASE, heartbeat_interval);
-    KAINT: EVERY, number_or("AUTO", 0, 99_999) => ignored("AUTO", KEEP_ALIVE);
+    HBINT: NOT_AMQP, SIX_DIGITS => field(BASE, heartbeat_interval);
+    KAINT: NOT_AMQP, number_or("AUTO", 0, 99_999) => ignored("AUTO", KEEP_ALIVE);
     LOCLADDR: CALLING, text(48) => ignored("", ADDRESSES);
+    LOCLADDR: AMQP, text(48) => ignored("", AMQP_ADDRESSES);
     LONGRTY: SENDER, NINES => field(SDR, long_retry_count);
     LONGTMR: SENDER, SIX_DIGITS => field(SDR, long_retry_interval as Seconds);
-    MAXINST: CONNECTION, NINES => field(SVRCONN, max_instances);
-    MAXINSTC: CONNECTION, NINES => field(SVRCONN, max_instances_per_client).since(Command::VERSION_OF_KEPT);
+    MAXINST: CLIENTS, NINES => field(SVRCONN, max_instances);
+    MAXINSTC: CLIENTS, NINES => field(SVRCONN, max_instances_per_client);
     MAXMSGL: EVERY, MESSAGE_LENGTH => field(BASE, max_message_length);
     MCANAME: MESSAGE, text(20) => ignored("", TASKS);
     MCATYPE: CALLING, words(&["PROCESS", "THREAD"]) => ignored("PROCESS", TASKS);
     MCAUSER: WITH_USER, text(64) => field(RCVR | SVRCONN, mca_user);
     MCAUSER: ONLY_SENDING, text(64) => ignored("", TASKS);
     MODENAME: CALLING, text(8) => ignored("", TRANSPORTS);
-    MONCHL: EVERY, LEVELS => ignored("QMGR", STATISTICS);
+    MONCHL: NOT_AMQP, LEVELS => ignored("QMGR", STATISTICS);
     MRDATA: RECEIVER, text(32) => ignored("", EXITS);
     MREXIT: RECEIVER, EXIT => ignored("", EXITS);
     MRRTY: RECEIVER, NINES => field(RCVR, message_retry_count);
@@ -206,14 +163,15 @@ attributes! {
     NETPRTY: CLUSTER, PRIORITY => sparse("0");
     NPMSPEED: MESSAGE, one_of::<MessageSpeed>() => field(SDR | RCVR, non_persistent_message_speed);
     PASSWORD: CALLING, AttributeForm::Secret => ignored("", TRANSPORTS);
+    PORT: AMQP, number(1, 65_535) => sparse("5672");
     PROPCTL: SENDER, words(&["COMPAT", "NONE", "ALL", "FORCE", "V6COMPAT"]) => ignored("COMPAT", PROPERTIES);
-    PUTAUT: RECEIVER, one_of::<PutAuthority>() => field(RCVR, put_authority).since(Command::VERSION_OF_KEPT);
-    RCVDATA: EVERY, EXIT => ignored("", EXITS);
-    RCVEXIT: EVERY, EXIT => ignored("", GUARDING_EXITS);
-    SCYDATA: EVERY, text(32) => ignored("", EXITS);
-    SCYEXIT: EVERY, EXIT => ignored("", GUARDING_EXITS);
-    SENDDATA: EVERY, EXIT => ignored("", EXITS);
-    SENDEXIT: EVERY, EXIT => ignored("", GUARDING_EXITS);
+    PUTAUT: RECEIVER, one_of::<PutAuthority>() => field(RCVR, put_authority);
+    RCVDATA: NOT_AMQP, EXIT => ignored("", EXITS);
+    RCVEXIT: NOT_AMQP, EXIT => ignored("", GUARDING_EXITS);
+    SCYDATA: NOT_AMQP, text(32) => ignored("", EXITS);
+    SCYEXIT: NOT_AMQP, EXIT => ignored("", GUARDING_EXITS);
+    SENDDATA: NOT_AMQP, EXIT => ignored("", EXITS);
+    SENDEXIT: NOT_AMQP, EXIT => ignored("", GUARDING_EXITS);
     SEQWRAP: MESSAGE, number(100, ATTRIBUTE_MAX as u64) => field(SDR | RCVR, sequence_wrap);
     SHARECNV: CONNECTION, NINES => ignored("10", SHARING);
     SHORTRTY: SENDER, NINES => field(SDR, short_retry_count);
@@ -223,16 +181,20 @@ attributes! {
     SSLCIPH: EVERY, text(64) => field(BASE, ssl_cipher as CipherName);
     SSLPEER: EVERY, text(1024) => field(BASE, ssl_peer_name);
     STATCHL: MESSAGE, LEVELS => sparse("QMGR");
+    TMPMODEL: AMQP, NAME => sparse("SYSTEM.DEFAULT.MODEL.QUEUE");
+    TMPQPRFX: AMQP, text(32) => sparse("AMQP.*");
     TPNAME: CALLING, text(64) => ignored("", TRANSPORTS);
-    TRPTYPE: EVERY, words(&["TCP"]) => custom(|_| Some(AttributeValue::Word("TCP".to_owned())), |_, _| Some(()));
+    TPROOT: AMQP, AttributeForm::ObjectName => sparse("SYSTEM.BASE.TOPIC");
+    TRPTYPE: NOT_AMQP, words(&["TCP"]) => custom(|_| Some(AttributeValue::Word("TCP".to_owned())), |_, _| Some(()));
     // FerryMQ only.
-    UNIFORM: NOT_CLUSTER_SENDER, YES_NO => custom(uniform_mark, set_uniform_mark).since(Command::VERSION_OF_UNIFORM_CLUSTERS);
+    UNIFORM: NOT_CLUSTER_SENDER, YES_NO => custom(|c| uniform::mark(&c.base().kept), set_uniform_mark);
+    USECLTID: AMQP, YES_NO => ignored("NO", CLIENT_IDS);
     USEDLQ: MESSAGE, one_of::<UseDlq>() => field(SDR | RCVR, use_dead_letter_queue);
     USERID: CALLING, text(12) => ignored("", TRANSPORTS);
     XMITQ: CHOOSING, NAME => field(SDR, transmission_queue as TransmissionQueue);
 }
 
-pub(super) struct CipherName;
+struct CipherName;
 
 codec!(CipherName: String, |name| AttributeValue::text(name), |v| {
     let is_valid = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-');
@@ -253,9 +215,8 @@ codec!(
 
 /// For other types of channels, or for z/OS alone. Source: IBM MQ, "DEFINE CHANNEL".
 const NOT_SUPPORTED: &[&str] = &[
-    "AFFINITY", "AMQPKA", "BACKLOG", "CLNTWGHT", "CMDSCOPE", "DEFCDISP", "DEFRECON", "JAASCFG",
-    "PORT", "PROTOCOL", "QMNAME", "QSGDISP", "RESETSEQ", "SSLKEYP", "SSLKEYR", "TMPMODEL",
-    "TMPQPRFX", "TPROOT", "USECLTID",
+    "AFFINITY", "BACKLOG", "CLNTWGHT", "CMDSCOPE", "DEFCDISP", "DEFRECON", "JAASCFG", "PROTOCOL",
+    "QMNAME", "QSGDISP", "RESETSEQ", "SSLKEYP", "SSLKEYR",
 ];
 
 impl Tabled for Channel {
@@ -263,21 +224,6 @@ impl Tabled for Channel {
 
     fn rows(_: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
         ROWS.iter()
-    }
-
-    fn own_rows(&self) -> impl Iterator<Item = &'static Row<Self>> {
-        let is_amqp = self.base().is_amqp();
-        if is_amqp { amqp::ROWS } else { ROWS }.iter()
-    }
-
-    /// `CHLTYPE(AMQP)` comes first, because it selects the table of the others.
-    fn set_all(&mut self, attributes: &Attributes) -> Result<(), AttributeError> {
-        if let Self::ServerConnection(channel) = self
-            && AmqpChannel::is_named_in(attributes)
-        {
-            channel.base.make_amqp();
-        }
-        attributes.iter().try_for_each(|(k, v)| self.set(k, v))
     }
 
     fn object_kind(&self) -> Option<ObjectKind> {

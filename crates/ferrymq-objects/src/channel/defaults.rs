@@ -6,11 +6,13 @@ use ferrymq_types::{
     ATTRIBUTE_MAX, ChannelName, MESSAGE_LENGTH_DEFAULT, ObjectId, QueueName, Timestamp,
 };
 
-use crate::{
-    Attributes, Channel, ChannelBase, ClusterReceiverChannel, MessageCompression, MessageSpeed,
-    ObjectKind, PutAuthority, ReceiverChannel, RequesterChannel, SenderChannel, ServerChannel,
-    ServerConnectionChannel, SslClientAuthentication, UseDlq,
+use super::{
+    Channel, ChannelBase, ClusterReceiverChannel, MessageCompression, MessageSpeed, PutAuthority,
+    ReceiverChannel, RequesterChannel, SenderChannel, ServerChannel, ServerConnectionChannel,
+    SslClientAuthentication, UseDlq,
 };
+use crate::attribute::Attributes;
+use crate::kind::ObjectKind;
 
 /// Stands for a blank `XMITQ`: only the default sender has one, and a new sender must name its own.
 pub(crate) const TRANSMISSION_QUEUE_BLANK: &str = "SYSTEM.XMITQ.NOT.SET";
@@ -101,7 +103,7 @@ impl ServerConnectionChannel {
 }
 
 impl Channel {
-    /// Gives a default object the `BATCHWND` of [`crate::Command::VERSION_OF_WIDE_WINDOWS`]. Returns whether that changed it.
+    /// Gives a default object the `BATCHWND` of a new queue manager. Returns whether that changed it.
     pub(crate) fn widen_window(&mut self) -> bool {
         let window = match self {
             Self::Sender(c) | Self::ClusterSender(c) => &mut c.batch_window,
@@ -109,49 +111,35 @@ impl Channel {
             Self::ClusterReceiver(c) => &mut c.sender.batch_window,
             Self::Receiver(c) => &mut c.batch_window,
             Self::Requester(c) => &mut c.receiver.batch_window,
-            Self::ServerConnection(_) => return false,
+            Self::ServerConnection(_) | Self::Amqp(_) => return false,
         };
         core::mem::replace(window, BATCH_WINDOW_WIDE) != BATCH_WINDOW_WIDE
     }
 
     /// A channel of `kind` with IBM MQ's defaults; `None` if it is no kind of channel.
     pub(crate) fn with_defaults(kind: ObjectKind, name: ChannelName) -> Option<Self> {
-        match kind {
-            ObjectKind::SenderChannel => Some(Self::Sender(SenderChannel::with_defaults(
-                name,
-                transmission_queue_blank(),
-            ))),
-            ObjectKind::ReceiverChannel => {
-                Some(Self::Receiver(ReceiverChannel::with_defaults(name)))
-            }
-            ObjectKind::ServerConnectionChannel => Some(Self::ServerConnection(
-                ServerConnectionChannel::with_defaults(name),
-            )),
-            ObjectKind::ServerChannel => Some(Self::Server(ServerChannel {
-                sender: SenderChannel::with_defaults(name, transmission_queue_blank()),
+        let sender = || SenderChannel::with_defaults(name.clone(), transmission_queue_blank());
+        let receiver = || ReceiverChannel::with_defaults(name.clone());
+        let connection = || ServerConnectionChannel::with_defaults(name.clone());
+        let all = [
+            Self::Sender(sender()),
+            Self::Receiver(receiver()),
+            Self::ServerConnection(connection()),
+            Self::Amqp(connection()),
+            Self::Server(ServerChannel {
+                sender: sender(),
                 ssl_client_authentication: SslClientAuthentication::Required,
-            })),
-            ObjectKind::RequesterChannel => Some(Self::Requester(RequesterChannel {
-                receiver: ReceiverChannel::with_defaults(name),
+            }),
+            Self::Requester(RequesterChannel {
+                receiver: receiver(),
                 connection_name: String::new(),
-            })),
-            ObjectKind::ClusterSenderChannel => Some(Self::ClusterSender(
-                SenderChannel::with_defaults(name, transmission_queue_blank()),
-            )),
-            ObjectKind::ClusterReceiverChannel => {
-                Some(Self::ClusterReceiver(ClusterReceiverChannel {
-                    sender: SenderChannel::with_defaults(name.clone(), transmission_queue_blank()),
-                    receiver: ReceiverChannel::with_defaults(name),
-                }))
-            }
-            ObjectKind::LocalQueue
-            | ObjectKind::RemoteQueue
-            | ObjectKind::AliasQueue
-            | ObjectKind::ModelQueue
-            | ObjectKind::Process
-            | ObjectKind::Redelivery
-            | ObjectKind::DeadLetterRule
-            | ObjectKind::Kept(_) => None,
-        }
+            }),
+            Self::ClusterSender(sender()),
+            Self::ClusterReceiver(ClusterReceiverChannel {
+                sender: sender(),
+                receiver: receiver(),
+            }),
+        ];
+        all.into_iter().find(|it| it.kind() == kind)
     }
 }

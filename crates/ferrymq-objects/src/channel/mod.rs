@@ -7,11 +7,13 @@ mod defaults;
 use core::time::Duration;
 use std::borrow::Cow;
 
-use ferrymq_types::{ChannelName, ObjectId, QueueName, Timestamp};
+use ferrymq_types::{AttributeValue, ChannelName, ObjectId, QueueName, Timestamp};
 
-use crate::channel::defaults::TRANSMISSION_QUEUE_BLANK;
-use crate::table::Tabled;
-use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind};
+use self::defaults::TRANSMISSION_QUEUE_BLANK;
+use crate::attribute::{AttributeError, AttributeProblem, Attributes};
+use crate::kind::ObjectKind;
+use crate::table::uniform::has_mark;
+use crate::table::{Tabled, words};
 
 pub use amqp::AmqpChannel;
 pub(crate) use attributes::keys;
@@ -25,6 +27,7 @@ pub enum MessageSpeed {
     /// `NORMAL`: in the batch, as persistent ones do.
     Normal,
 }
+words!(MessageSpeed: "FAST" = Fast, "NORMAL" = Normal);
 
 /// Whether an undeliverable message may go to the dead-letter queue. `USEDLQ`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -35,6 +38,7 @@ pub enum UseDlq {
     /// `NO`.
     No,
 }
+words!(UseDlq: "YES" = Yes, "NO" = No);
 
 /// Whether the end that accepts a conversation demands a certificate. `SSLCAUTH`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -45,6 +49,7 @@ pub enum SslClientAuthentication {
     /// `OPTIONAL`.
     Optional,
 }
+words!(SslClientAuthentication: "REQUIRED" = Required, "OPTIONAL" = Optional);
 
 /// How the data of messages is compressed on its way. An entry of `COMPMSG`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -67,6 +72,7 @@ pub enum MessageCompression {
     /// `ANY`: whatever the partner wants; of a sender, every other.
     Any,
 }
+words!(MessageCompression: "NONE" = None, "RLE" = RunLength, "ZLIBFAST" = ZlibFast, "ZLIBHIGH" = ZlibHigh, "LZ4FAST" = Lz4Fast, "LZ4HIGH" = Lz4High, "ZSTD" = Zstd, "ANY" = Any);
 
 impl MessageCompression {
     /// All but `ANY`, what costs least time first.
@@ -213,8 +219,9 @@ pub enum PutAuthority {
     /// `CTX`: that of the user whom the message names too.
     Context,
 }
+words!(PutAuthority: "DEF" = Default, "CTX" = Context);
 
-/// Where applications connect. `CHLTYPE(SVRCONN)`, or `CHLTYPE(AMQP)` if it has [`Self::amqp`].
+/// Where applications connect. `CHLTYPE(SVRCONN)` or `CHLTYPE(AMQP)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerConnectionChannel {
     /// What every channel has.
@@ -268,8 +275,10 @@ pub enum Channel {
     Sender(SenderChannel),
     /// `RCVR`.
     Receiver(ReceiverChannel),
-    /// `SVRCONN` or `AMQP`.
+    /// `SVRCONN`.
     ServerConnection(ServerConnectionChannel),
+    /// `AMQP`. [`Channel::amqp`] reads the attributes that only this type has.
+    Amqp(ServerConnectionChannel),
     /// `SVR`.
     Server(ServerChannel),
     /// `RQSTR`.
@@ -287,7 +296,7 @@ impl Channel {
         match self {
             Self::Sender(c) => &c.base,
             Self::Receiver(c) => &c.base,
-            Self::ServerConnection(c) => &c.base,
+            Self::ServerConnection(c) | Self::Amqp(c) => &c.base,
             Self::Server(c) => &c.sender.base,
             Self::Requester(c) => &c.receiver.base,
             Self::ClusterSender(c) => &c.base,
@@ -304,6 +313,7 @@ impl Channel {
             Self::Receiver(_)
             | Self::Requester(_)
             | Self::ServerConnection(_)
+            | Self::Amqp(_)
             | Self::ClusterSender(_)
             | Self::ClusterReceiver(_) => None,
         }
@@ -319,6 +329,7 @@ impl Channel {
             Self::Sender(_)
             | Self::Server(_)
             | Self::ServerConnection(_)
+            | Self::Amqp(_)
             | Self::ClusterSender(_) => None,
         }
     }
@@ -330,6 +341,12 @@ impl ChannelBase {
     pub fn certificate_label(&self) -> Option<&str> {
         keys::CERTLABL.get(&self.kept)?.as_str()
     }
+
+    /// Whether it is the automatic cluster receiver of a member of a uniform cluster, or a sender to one. Only nodes may use it.
+    #[must_use]
+    pub fn is_automatic(&self) -> bool {
+        has_mark(&self.kept, "YES")
+    }
 }
 
 impl Channel {
@@ -340,6 +357,7 @@ impl Channel {
             Self::Sender(_) => ObjectKind::SenderChannel,
             Self::Receiver(_) => ObjectKind::ReceiverChannel,
             Self::ServerConnection(_) => ObjectKind::ServerConnectionChannel,
+            Self::Amqp(_) => ObjectKind::AmqpChannel,
             Self::Server(_) => ObjectKind::ServerChannel,
             Self::Requester(_) => ObjectKind::RequesterChannel,
             Self::ClusterSender(_) => ObjectKind::ClusterSenderChannel,
@@ -351,7 +369,7 @@ impl Channel {
         match self {
             Self::Sender(c) => &mut c.base,
             Self::Receiver(c) => &mut c.base,
-            Self::ServerConnection(c) => &mut c.base,
+            Self::ServerConnection(c) | Self::Amqp(c) => &mut c.base,
             Self::Server(c) => &mut c.sender.base,
             Self::Requester(c) => &mut c.receiver.base,
             Self::ClusterSender(c) => &mut c.base,
@@ -362,17 +380,16 @@ impl Channel {
     /// `CONNAME`, of an end that connects; blank is nowhere.
     #[must_use]
     pub fn connection_name(&self) -> Option<&str> {
-        match self {
-            Self::Requester(c) => Some(&c.connection_name),
-            Self::Sender(_)
-            | Self::Server(_)
-            | Self::Receiver(_)
-            | Self::ServerConnection(_)
-            | Self::ClusterSender(_)
-            | Self::ClusterReceiver(_) => {
-                (attributes::SDR.get)(self).map(|c| c.connection_name.as_str())
-            }
+        if let Self::Requester(c) = self {
+            return Some(&c.connection_name);
         }
+        (attributes::SDR.get)(self).map(|c| c.connection_name.as_str())
+    }
+
+    /// The value of `CHLTYPE`.
+    #[must_use]
+    pub const fn type_word(&self) -> &'static str {
+        self.kind().type_word()
     }
 
     /// `SSLCAUTH`, of an end that somebody connects to.
@@ -382,7 +399,7 @@ impl Channel {
             Self::Receiver(c) => Some(c.ssl_client_authentication),
             Self::Requester(c) => Some(c.receiver.ssl_client_authentication),
             Self::Server(c) => Some(c.ssl_client_authentication),
-            Self::ServerConnection(c) => Some(c.ssl_client_authentication),
+            Self::ServerConnection(c) | Self::Amqp(c) => Some(c.ssl_client_authentication),
             Self::ClusterReceiver(c) => Some(c.receiver.ssl_client_authentication),
             Self::Sender(_) | Self::ClusterSender(_) => None,
         }
@@ -391,7 +408,7 @@ impl Channel {
     /// Whether it is the default object of its type: what others take their attributes from, and no channel.
     #[must_use]
     pub fn is_template(&self) -> bool {
-        self.base().name.as_str() == self.kind().default_object_of(&self.base().kept)
+        self.base().name.as_str() == self.kind().default_object()
     }
 
     /// That whoever sends names its transmission queue, and whoever must connect its partner. Templates need not.
@@ -418,7 +435,7 @@ impl Channel {
         match self {
             Self::Receiver(c) => Some(&c.mca_user),
             Self::Requester(c) => Some(&c.receiver.mca_user),
-            Self::ServerConnection(c) => Some(&c.mca_user),
+            Self::ServerConnection(c) | Self::Amqp(c) => Some(&c.mca_user),
             Self::ClusterReceiver(c) => Some(&c.receiver.mca_user),
             Self::Sender(_) | Self::Server(_) | Self::ClusterSender(_) => None,
         }

@@ -1,20 +1,14 @@
 //! The attribute table of `AUTHINFO` objects.
 
-use super::KindTable;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{DESCRIPTION, YES_NO, number, text, words};
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 /// Source: IBM MQ, "DEFINE AUTHINFO".
 pub(super) static KIND: KindTable = KindTable {
-    noun: "AUTHINFO",
     type_keyword: Some("AUTHTYPE"),
-    defaults: &[
-        ("CRLLDAP", "SYSTEM.DEFAULT.AUTHINFO.CRLLDAP"),
-        ("OCSP", "SYSTEM.DEFAULT.AUTHINFO.OCSP"),
-        ("IDPWOS", "SYSTEM.DEFAULT.AUTHINFO.IDPWOS"),
-        ("IDPWLDAP", "SYSTEM.DEFAULT.AUTHINFO.IDPWLDAP"),
-    ],
     rows: ROWS,
     messages: KindMessages {
         created: (

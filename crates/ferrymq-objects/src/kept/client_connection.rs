@@ -1,12 +1,13 @@
 //! The attribute table of `CLNTCONN` objects.
 
-use super::KindTable;
+use ferrymq_types::AttributeValue;
+
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
 use crate::channel::attributes::{EXIT, HEADERS, MESSAGES};
-use crate::table::attributes;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{DESCRIPTION, MESSAGE_LENGTH, NINES, number, number_or, text, words};
-use crate::{
-    AttributeForm, AttributeValue, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind,
-};
+use crate::table::{NoEffect, attributes};
 
 const CLIENTS: NoEffect = NoEffect::missed(
     "it is left out of the client channel definition table, because no FerryMQ client uses it",
@@ -16,9 +17,7 @@ const CLIENTS: NoEffect = NoEffect::missed(
 ///
 /// Source: IBM MQ, "DEFINE CHANNEL", client-connection channel.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "CLNTCONN",
     type_keyword: None,
-    defaults: &[("", "SYSTEM.DEF.CLNTCONN")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8014I", "FerryMQ channel created."),

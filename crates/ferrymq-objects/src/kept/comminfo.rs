@@ -1,16 +1,15 @@
 //! The attribute table of `COMMINFO` objects.
 
-use super::KindTable;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::attributes;
 use crate::table::forms::{DESCRIPTION, NINES, ON_OFF, number, number_or, text, words};
 use crate::table::reasons::MULTICAST;
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, ObjectKind};
 
 /// Source: IBM MQ, "DEFINE COMMINFO". The message ids are our own.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "COMMINFO",
     type_keyword: Some("TYPE"),
-    defaults: &[("MULTICAST", "SYSTEM.DEFAULT.COMMINFO.MULTICAST")],
     rows: ROWS,
     messages: KindMessages {
         created: (

@@ -1,9 +1,10 @@
 //! The attribute table of `LISTENER` objects.
 
-use super::KindTable;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{DESCRIPTION, NINES, number, text, words};
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 const LISTENERS: NoEffect = NoEffect::missed(
     "listen.mq in the node's configuration sets the listener for all of its queue managers",
@@ -11,9 +12,7 @@ const LISTENERS: NoEffect = NoEffect::missed(
 
 /// Source: IBM MQ, "DEFINE LISTENER".
 pub(super) static KIND: KindTable = KindTable {
-    noun: "LISTENER",
     type_keyword: Some("TRPTYPE"),
-    defaults: &[("TCP", "SYSTEM.DEFAULT.LISTENER.TCP")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8626I", "FerryMQ listener created."),

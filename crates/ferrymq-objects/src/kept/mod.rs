@@ -12,40 +12,13 @@ mod service;
 pub(crate) mod subscription;
 pub(crate) mod topic;
 
-use ferrymq_types::{ChannelName, NameError, ObjectId, ObjectName, Timestamp};
+use ferrymq_types::{AttributeValue, ChannelName, NameError, ObjectId, ObjectName, Timestamp};
 
-use crate::attribute::shorten;
-use crate::object::{Object, identity, not_a_name};
+use crate::attribute::{AttributeError, AttributeForm, AttributeSpec, Attributes, shorten};
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::codec::{date, time};
 use crate::table::forms::{SHOWN, number};
-use crate::table::{Declaration, Row, Tabled, attributes, stored};
-use crate::{
-    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, CommandError,
-    NoEffect, ObjectKind, QueueManager,
-};
-
-/// A kind of object that is kept and shown. Each has a name space of its own.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum KeptKind {
-    /// `NAMELIST`.
-    NameList,
-    /// `LISTENER`.
-    Listener,
-    /// `SERVICE`.
-    Service,
-    /// `AUTHINFO`.
-    AuthenticationInformation,
-    /// `COMMINFO`.
-    CommunicationInformation,
-    /// `POLICY`.
-    Policy,
-    /// `TOPIC`.
-    Topic,
-    /// `SUB`.
-    Subscription,
-    /// `CHANNEL`, `CHLTYPE(CLNTCONN)`.
-    ClientConnection,
-}
+use crate::table::{Declaration, NoEffect, Row, Tabled, attributes};
 
 /// Message lines about a kind of object: id and text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,25 +34,6 @@ pub struct KindMessages {
 }
 
 impl KeptKind {
-    /// Every kind.
-    pub const ALL: [Self; 9] = [
-        Self::NameList,
-        Self::Listener,
-        Self::Service,
-        Self::AuthenticationInformation,
-        Self::CommunicationInformation,
-        Self::Policy,
-        Self::Topic,
-        Self::Subscription,
-        Self::ClientConnection,
-    ];
-
-    /// The noun of its commands; of client-connection channels their type.
-    #[must_use]
-    pub fn noun(self) -> &'static str {
-        self.table().noun
-    }
-
     /// The lines that answer its commands.
     #[must_use]
     pub fn messages(self) -> &'static KindMessages {
@@ -104,23 +58,29 @@ impl KeptKind {
     /// Whether `DEFINE` must say of which type the object is.
     #[must_use]
     pub fn requires_type(self) -> bool {
-        self.table().defaults.len() > 1
+        self == Self::AuthenticationInformation
     }
 
-    /// The object that a new one takes from what `attributes` do not give; blank if there is none.
-    pub(crate) fn default_object(self, attributes: &Attributes) -> &'static str {
-        let keyword = self.table().type_keyword.unwrap_or_default();
-        let given = attributes.get(keyword).and_then(AttributeValue::as_str);
-        let mut defaults = self.table().defaults.iter();
-        let found = match given {
-            Some(of_type) => defaults.find(|(t, _)| *t == of_type),
-            None => defaults.next(),
-        };
-        found.map_or("", |(_, name)| name)
+    /// The object from which a new one with these attributes takes the others; blank if there is none.
+    pub(crate) fn default_object(self, attributes: &Attributes) -> String {
+        match attributes.text("AUTHTYPE") {
+            Some(of_type) => format!("SYSTEM.DEFAULT.AUTHINFO.{of_type}"),
+            None => ObjectKind::Kept(self).default_object().to_owned(),
+        }
     }
 
     const fn table(self) -> &'static KindTable {
-        KindTable::of(self)
+        match self {
+            Self::NameList => &namelist::KIND,
+            Self::Listener => &listener::KIND,
+            Self::Service => &service::KIND,
+            Self::AuthenticationInformation => &authinfo::KIND,
+            Self::CommunicationInformation => &comminfo::KIND,
+            Self::Policy => &policy::KIND,
+            Self::Topic => &topic::KIND,
+            Self::Subscription => &subscription::KIND,
+            Self::ClientConnection => &client_connection::KIND,
+        }
     }
 }
 
@@ -214,31 +174,12 @@ pub struct KeptObject {
 
 /// A kind of object.
 struct KindTable {
-    noun: &'static str,
     /// The attribute that says of which type an object is.
     type_keyword: Option<&'static str>,
-    /// The objects that new ones take from what they do not say, by their type; a new queue manager has them.
-    defaults: &'static [(&'static str, &'static str)],
     /// In the order of display.
     rows: &'static [Row<KeptObject>],
     messages: KindMessages,
     no_effect: Option<NoEffect>,
-}
-
-impl KindTable {
-    const fn of(kind: KeptKind) -> &'static Self {
-        match kind {
-            KeptKind::NameList => &namelist::KIND,
-            KeptKind::Listener => &listener::KIND,
-            KeptKind::Service => &service::KIND,
-            KeptKind::AuthenticationInformation => &authinfo::KIND,
-            KeptKind::CommunicationInformation => &comminfo::KIND,
-            KeptKind::Policy => &policy::KIND,
-            KeptKind::Topic => &topic::KIND,
-            KeptKind::Subscription => &subscription::KIND,
-            KeptKind::ClientConnection => &client_connection::KIND,
-        }
-    }
 }
 
 const EVERY: &[ObjectKind] = &[
@@ -304,11 +245,11 @@ impl Tabled for KeptObject {
         if let Some(value) = attributes.get(keyword) {
             let before = self.of_type().unwrap_or_default();
             if !self.kept.is_empty() && value.as_str() != Some(&before) {
-                let problem = AttributeProblem::Value {
-                    given: shorten(value.as_str().unwrap_or_default()),
-                    allowed: format!("{before}, because the type cannot be changed"),
-                };
-                return Err(AttributeError::new(keyword, problem));
+                return Err(AttributeError::value(
+                    keyword,
+                    shorten(value.as_str().unwrap_or_default()),
+                    format!("{before}, because the type cannot be changed"),
+                ));
             }
             self.set(keyword, value)?;
         }
@@ -332,25 +273,29 @@ impl KeptObject {
         }
     }
 
-    /// The objects that a command of `version` gives a new queue manager, without ids.
-    pub(crate) fn built_in(created: Timestamp, version: u32) -> Vec<Self> {
-        let of_kind = |kind: KeptKind| {
-            let defaults = kind.table().defaults.iter();
-            defaults.map(move |(of_type, name)| {
-                let name = KeptName::new(kind, name).expect("a constant that is a name");
-                let mut object = Self::with_defaults(name);
-                object.altered = created;
-                if let Some(keyword) = kind.table().type_keyword {
-                    let of_type = AttributeValue::Word((*of_type).to_owned());
-                    let set = object.set(keyword, &of_type);
-                    set.expect("a constant that the attribute takes");
-                }
-                object
-            })
+    /// The default objects of a kind, one for each of its types, without ids and times.
+    pub(crate) fn default_objects(kind: KeptKind) -> Vec<Self> {
+        let mut types = vec![Attributes::new()];
+        if let Some(spec) = kind.type_attribute()
+            && let AttributeForm::Words(words) = spec.form
+        {
+            let of_type = |word: &&str| [(spec.keyword, AttributeValue::Word((*word).to_owned()))];
+            types = words
+                .iter()
+                .map(of_type)
+                .map(Attributes::from_iter)
+                .collect();
+        }
+        let default = |attributes: &Attributes| {
+            let mut object =
+                Self::with_defaults(KeptName::new(kind, &kind.default_object(attributes)).ok()?);
+
+            object
+                .set_all(attributes)
+                .expect("a constant that the attribute takes");
+            Some(object)
         };
-        let kinds = KeptKind::ALL.into_iter();
-        let kinds = kinds.filter(|kind| ObjectKind::Kept(*kind).since() <= version);
-        kinds.flat_map(of_kind).collect()
+        types.iter().filter_map(default).collect()
     }
 
     /// The value of the attribute that says of which type it is.
@@ -361,50 +306,4 @@ impl KeptObject {
         let row = rows.find(|r| r.declaration.spec.keyword == keyword)?;
         row.get(self)?.as_str().map(str::to_owned)
     }
-}
-
-impl Object for KeptObject {
-    identity!(kept, name: KeptName as stored::NAME);
-
-    const FIXED_KEYS: &[&str] = &[stored::KIND, stored::NAME, stored::ID, stored::ALTERED];
-
-    fn sibling(name: &KeptName, text: &str) -> Result<KeptName, CommandError> {
-        kept_name(name.kind, text)
-    }
-
-    fn built_in(_: ObjectKind, name: KeptName) -> Option<Self> {
-        Some(Self::with_defaults(name))
-    }
-
-    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
-        Some((stored::KIND, AttributeValue::text(self.name.kind.noun())))
-    }
-
-    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let kind = stored::parsed(attributes, stored::KIND, |noun| {
-            KeptKind::ALL.into_iter().find(|k| k.noun() == noun)
-        })?;
-        let name = |text: &str| KeptName::new(kind, text).ok();
-        stored::parsed(attributes, Self::NAME_KEY, name).map(Self::with_defaults)
-    }
-
-    /// Its type is for good.
-    fn check(&self, queue_manager: &QueueManager, _: u32) -> Result<(), CommandError> {
-        let before = queue_manager.kept.get(&self.name);
-        let before = before.and_then(Self::of_type);
-        match (before, self.of_type(), self.name.kind.type_attribute()) {
-            (Some(before), Some(now), Some(spec)) if before != now => {
-                let problem = AttributeProblem::Value {
-                    given: now,
-                    allowed: format!("{before}, because the type cannot be changed"),
-                };
-                Err(AttributeError::new(spec.keyword, problem).into())
-            }
-            (_, _, _) => Ok(()),
-        }
-    }
-}
-
-pub(crate) fn kept_name(kind: KeptKind, text: &str) -> Result<KeptName, CommandError> {
-    KeptName::new(kind, text).map_err(|e| not_a_name(text, &e))
 }

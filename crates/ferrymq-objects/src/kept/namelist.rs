@@ -1,19 +1,18 @@
 //! The attribute table of `NAMELIST` objects.
 
-use super::KindTable;
-use crate::table::attributes;
+use ferrymq_types::AttributeValue;
+
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::DESCRIPTION;
-use crate::{
-    AttributeForm, AttributeValue, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind,
-};
+use crate::table::{NoEffect, attributes};
 
 const LISTS: NoEffect = NoEffect::new("namelists are used only by CLUSNL");
 
 /// Source: IBM MQ, "DEFINE NAMELIST": 256 names.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "NAMELIST",
     type_keyword: None,
-    defaults: &[("", "SYSTEM.DEFAULT.NAMELIST")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8552I", "FerryMQ namelist created."),

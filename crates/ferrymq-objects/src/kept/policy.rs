@@ -1,9 +1,10 @@
 //! The attribute table of `POLICY` objects.
 
-use super::KindTable;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::words;
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 const PROTECTION: NoEffect = NoEffect::missed(
     "messages are neither signed nor encrypted by policies; applications cannot open a queue whose policy requires either",
@@ -11,9 +12,7 @@ const PROTECTION: NoEffect = NoEffect::missed(
 
 /// Source: IBM MQ, "SET POLICY". The message ids are our own.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "POLICY",
     type_keyword: None,
-    defaults: &[],
     rows: ROWS,
     messages: KindMessages {
         created: ("FMQ8024I", "FerryMQ security policy set."),

@@ -1,19 +1,18 @@
 //! The attribute table of `SERVICE` objects.
 
-use super::KindTable;
 use super::listener::CONTROL;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{DESCRIPTION, text, words};
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 const PROGRAMS: NoEffect =
     NoEffect::missed("FerryMQ does not start programs; use the operating system's service manager");
 
 /// Source: IBM MQ, "DEFINE SERVICE".
 pub(super) static KIND: KindTable = KindTable {
-    noun: "SERVICE",
     type_keyword: None,
-    defaults: &[("", "SYSTEM.DEFAULT.SERVICE")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8625I", "FerryMQ service created."),

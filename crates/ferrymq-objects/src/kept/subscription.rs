@@ -3,17 +3,16 @@
 use ferrymq_selector::CONSUMER_SELECTOR_LENGTH_MAX;
 use ferrymq_types::PRIORITY_MAX;
 
-use super::KindTable;
 use super::topic::LONG;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{NAME, YES_NO, number, number_or, text, words};
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 /// Source: IBM MQ, "DEFINE SUB". The ids of the lines for what is changed and deleted are our own.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "SUB",
     type_keyword: None,
-    defaults: &[("", "SYSTEM.DEFAULT.SUB")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8094I", "FerryMQ subscription created."),

@@ -2,17 +2,16 @@
 
 use ferrymq_types::PRIORITY_MAX;
 
-use super::KindTable;
-use crate::table::attributes;
+use super::{KeptObject, KindMessages, KindTable};
+use crate::attribute::AttributeForm;
+use crate::kind::{KeptKind, ObjectKind};
 use crate::table::forms::{DESCRIPTION, NAME, number_or, text, words};
 use crate::table::reasons::{CUSTOM, MULTICAST};
-use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
+use crate::table::{NoEffect, attributes};
 
 /// Source: IBM MQ, "DEFINE TOPIC". The id of the line for what is deleted is our own.
 pub(super) static KIND: KindTable = KindTable {
-    noun: "TOPIC",
     type_keyword: Some("TYPE"),
-    defaults: &[("LOCAL", "SYSTEM.DEFAULT.TOPIC")],
     rows: ROWS,
     messages: KindMessages {
         created: ("AMQ8690I", "FerryMQ topic created."),

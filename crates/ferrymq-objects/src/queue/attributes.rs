@@ -1,49 +1,34 @@
 //! The attribute table of queues.
 
-use ferrymq_types::{ATTRIBUTE_MAX, Persistence};
+use ferrymq_types::{ATTRIBUTE_MAX, AttributeValue, Persistence};
 
-use super::{local, local_mut};
-use crate::table::codec::{Limit, Milliseconds, Tenths, YesNo, date, time};
+use super::{
+    AliasQueue, DefaultInputUse, DeliverySequence, LocalQueue, NonPersistentClass, PropertyControl,
+    Queue, QueueBase, RemoteQueue, TargetType, TriggerType, Usage, local, local_mut,
+};
+use crate::attribute::{AttributeForm, Attributes, WordNumbers};
+use crate::events::{QueueEvents, ServiceIntervalEvent};
+use crate::kind::ObjectKind;
+use crate::kind::ObjectKind::{
+    AliasQueue as Alias, LocalQueue as Local, ModelQueue as Model, RemoteQueue as Remote,
+};
+use crate::table::codec::{Enabled, Limit, Milliseconds, Tenths, YesNo, date, time};
 use crate::table::forms::{
-    DESCRIPTION, MESSAGE_LENGTH, NAME, NINES, POSITIVE, PRIORITY, SHOWN, YES_NO, limit, number,
-    number_or, one_of, text, words,
+    DESCRIPTION, EVENT_NUMBERS, MESSAGE_LENGTH, NAME, NINES, POSITIVE, PRIORITY, SHOWN, YES_NO,
+    limit, number, number_or, one_of, text, words,
 };
 use crate::table::reasons::{CLUSTER_QUEUES, CUSTOM, MEDIA, STATISTICS, TRACES};
-use crate::table::{Part, Row, Tabled, Words, attributes, part};
-use crate::uniform;
-use crate::{
-    AliasQueue, AttributeForm, AttributeValue, Attributes, Command, DefaultInputUse,
-    DeliverySequence, Enabled, LocalQueue, NoEffect, NonPersistentClass, ObjectKind,
-    PropertyControl, Queue, QueueBase, QueueEvents, RemoteQueue, ServiceIntervalEvent, TargetType,
-    TriggerType, Usage,
-};
+use crate::table::{NoEffect, Part, Row, Tabled, Words, attributes, part, uniform};
 
-const LOCAL: &[ObjectKind] = &[ObjectKind::LocalQueue];
-const MODEL: &[ObjectKind] = &[ObjectKind::ModelQueue];
-const LOCAL_MODEL: &[ObjectKind] = &[ObjectKind::LocalQueue, ObjectKind::ModelQueue];
-const REMOTE: &[ObjectKind] = &[ObjectKind::RemoteQueue];
-const ALIAS: &[ObjectKind] = &[ObjectKind::AliasQueue];
-const LOCAL_MODEL_ALIAS: &[ObjectKind] = &[
-    ObjectKind::LocalQueue,
-    ObjectKind::ModelQueue,
-    ObjectKind::AliasQueue,
-];
-const EVERY: &[ObjectKind] = &[
-    ObjectKind::LocalQueue,
-    ObjectKind::RemoteQueue,
-    ObjectKind::AliasQueue,
-    ObjectKind::ModelQueue,
-];
-const LOCAL_ALIAS_REMOTE: &[ObjectKind] = &[
-    ObjectKind::LocalQueue,
-    ObjectKind::AliasQueue,
-    ObjectKind::RemoteQueue,
-];
-const LOCAL_MODEL_REMOTE: &[ObjectKind] = &[
-    ObjectKind::LocalQueue,
-    ObjectKind::ModelQueue,
-    ObjectKind::RemoteQueue,
-];
+const LOCAL: &[ObjectKind] = &[Local];
+const MODEL: &[ObjectKind] = &[Model];
+const REMOTE: &[ObjectKind] = &[Remote];
+const ALIAS: &[ObjectKind] = &[Alias];
+const LOCAL_MODEL: &[ObjectKind] = &[Local, Model];
+const LOCAL_MODEL_ALIAS: &[ObjectKind] = &[Local, Model, Alias];
+const LOCAL_ALIAS_REMOTE: &[ObjectKind] = &[Local, Alias, Remote];
+const LOCAL_MODEL_REMOTE: &[ObjectKind] = &[Local, Model, Remote];
+const EVERY: &[ObjectKind] = &[Local, Remote, Alias, Model];
 
 const BASE: Part<Queue, QueueBase> = Part {
     get: |q| Some(q.base()),
@@ -67,81 +52,93 @@ const RETENTION: NoEffect = NoEffect::new("the retention interval is information
 const CELLS: NoEffect = NoEffect::new("cell directories are not supported");
 const STREAMING: NoEffect = NoEffect::missed("messages are not copied to a second queue");
 
-// Source: IBM MQ, "DEFINE queues": defaults and ranges.
+const INHIBIT_NUMBERS: WordNumbers = &[("ENABLED", 0), ("DISABLED", 1)];
+const DEFTYPE_NUMBERS: WordNumbers = &[("PREDEFINED", 1), ("PERMDYN", 2), ("TEMPDYN", 3)];
+/// Those from 9001 on are FerryMQ's.
+const USAGE_NUMBERS: WordNumbers = &[
+    ("NORMAL", 0),
+    ("XMITQ", 1),
+    ("BACKOUT", 9001),
+    ("DLQ", 9002),
+    ("EXPIRY", 9003),
+    ("POISON", 9004),
+];
+
+// Source: IBM MQ, "DEFINE queues": defaults and ranges; "Attributes for queues": names and numbers for programs.
 attributes! {
     Queue;
     ACCTQ: LOCAL_MODEL, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", STATISTICS);
-    ALTDATE: EVERY, SHOWN => computed(|o| Some(date(o.base().altered)));
-    ALTTIME: EVERY, SHOWN => computed(|o| Some(time(o.base().altered)));
-    BOQNAME: LOCAL_MODEL, NAME => field(QLOCAL, backout_requeue_name);
-    BOTHRESH: LOCAL_MODEL, NINES => field(QLOCAL, backout_threshold);
-    CAPEXPRY: EVERY, limit(1, ATTRIBUTE_MAX) => field(BASE, cap_expiry as Limit<Tenths>);
+    ALTDATE: EVERY, SHOWN => computed(|o| Some(date(o.base().altered))).inquiry("AlterationDate", &[]);
+    ALTTIME: EVERY, SHOWN => computed(|o| Some(time(o.base().altered))).inquiry("AlterationTime", &[]);
+    BOQNAME: LOCAL_MODEL, NAME => field(QLOCAL, backout_requeue_name).inquiry("BackoutRequeueQName", &[]);
+    BOTHRESH: LOCAL_MODEL, NINES => field(QLOCAL, backout_threshold).inquiry("BackoutThreshold", &[]);
+    CAPEXPRY: EVERY, limit(1, ATTRIBUTE_MAX) => field(BASE, cap_expiry as Limit<Tenths>).inquiry("CapExpiry", &[]);
     CLCHNAME: LOCAL, text(20) => ignored("", CLUSTER_QUEUES);
-    CLUSNL: LOCAL_ALIAS_REMOTE, AttributeForm::ObjectName => sparse("");
-    CLUSTER: LOCAL_ALIAS_REMOTE, AttributeForm::ObjectName => sparse("");
-    CLWLPRTY: LOCAL_ALIAS_REMOTE, PRIORITY => sparse("0");
-    CLWLRANK: LOCAL_ALIAS_REMOTE, PRIORITY => sparse("0");
-    CLWLUSEQ: LOCAL, words(&["QMGR", "ANY", "LOCAL"]) => sparse("QMGR");
-    CRDATE: LOCAL_MODEL, SHOWN => computed(|o| Some(date(local(o)?.created)));
-    CRTIME: LOCAL_MODEL, SHOWN => computed(|o| Some(time(local(o)?.created)));
+    CLUSNL: LOCAL_ALIAS_REMOTE, AttributeForm::ObjectName => sparse("").inquiry("ClusterNamelist", &[]);
+    CLUSTER: LOCAL_ALIAS_REMOTE, AttributeForm::ObjectName => sparse("").inquiry("ClusterName", &[]);
+    CLWLPRTY: LOCAL_ALIAS_REMOTE, PRIORITY => sparse("0").inquiry("CLWLQueuePriority", &[]);
+    CLWLRANK: LOCAL_ALIAS_REMOTE, PRIORITY => sparse("0").inquiry("CLWLQueueRank", &[]);
+    CLWLUSEQ: LOCAL, words(&["QMGR", "ANY", "LOCAL"]) => sparse("QMGR").inquiry("CLWLUseQ", &[("LOCAL", 0), ("ANY", 1), ("QMGR", -3)]);
+    CRDATE: LOCAL_MODEL, SHOWN => computed(|o| Some(date(local(o)?.created))).inquiry("CreationDate", &[]);
+    CRTIME: LOCAL_MODEL, SHOWN => computed(|o| Some(time(local(o)?.created))).inquiry("CreationTime", &[]);
     CUSTOM: EVERY, text(128) => ignored("", CUSTOM);
-    DEFBIND: LOCAL_ALIAS_REMOTE, words(&["OPEN", "NOTFIXED", "GROUP"]) => sparse("OPEN");
+    DEFBIND: LOCAL_ALIAS_REMOTE, words(&["OPEN", "NOTFIXED", "GROUP"]) => sparse("OPEN").inquiry("DefBind", &[("OPEN", 0), ("NOTFIXED", 1), ("GROUP", 2)]);
     DEFPRESP: EVERY, words(&["SYNC", "ASYNC"]) => ignored("SYNC", RESPONSES);
-    DEFPRTY: EVERY, PRIORITY => field(BASE, default_priority);
-    DEFPSIST: EVERY, one_of::<Persistence>() => field(BASE, default_persistence);
+    DEFPRTY: EVERY, PRIORITY => field(BASE, default_priority).inquiry("DefPriority", &[]);
+    DEFPSIST: EVERY, one_of::<Persistence>() => field(BASE, default_persistence).inquiry("DefPersistence", &[("NO", 0), ("YES", 1)]);
     DEFREADA: LOCAL_MODEL_ALIAS, words(&["NO", "YES", "DISABLED"]) => ignored("NO", READ_AHEAD);
-    DEFSOPT: LOCAL_MODEL, one_of::<DefaultInputUse>() => field(QLOCAL, default_input_use);
-    DEFTYPE: LOCAL, SHOWN => computed(|o| Some(local(o)?.definition_type.value()));
-    DEFTYPE: MODEL, words(&["TEMPDYN", "PERMDYN"]) => field(QLOCAL, definition_type);
-    DESCR: EVERY, DESCRIPTION => field(BASE, description);
+    DEFSOPT: LOCAL_MODEL, one_of::<DefaultInputUse>() => field(QLOCAL, default_input_use).inquiry("DefInputOpenOption", &[("SHARED", 2), ("EXCL", 4)]).label("Delivery", "Default input mode");
+    DEFTYPE: LOCAL, SHOWN => computed(|o| Some(local(o)?.definition_type.value())).inquiry("DefinitionType", DEFTYPE_NUMBERS);
+    DEFTYPE: MODEL, words(&["TEMPDYN", "PERMDYN"]) => field(QLOCAL, definition_type).inquiry("DefinitionType", DEFTYPE_NUMBERS);
+    DESCR: EVERY, DESCRIPTION => field(BASE, description).inquiry("QDesc", &[]);
     DISTL: LOCAL_MODEL, YES_NO => ignored("NO", LISTS);
-    DLQSVC: LOCAL, one_of::<YesNo>() => field(QLOCAL, dead_letter_service as YesNo).since(Command::VERSION_OF_SERVICE);
-    GET: LOCAL_MODEL_ALIAS, one_of::<Enabled>() => field(QLOCAL | QALIAS, get);
+    DLQSVC: LOCAL, one_of::<YesNo>() => field(QLOCAL, dead_letter_service as YesNo).inquiry("DeadLetterService", &[("NO", 0), ("YES", 1)]).label("Failures", "Dead-letter service");
+    GET: LOCAL_MODEL_ALIAS, one_of::<Enabled>() => field(QLOCAL | QALIAS, get).inquiry("InhibitGet", INHIBIT_NUMBERS);
     // Always on, as in IBM MQ outside z/OS.
-    HARDENBO: LOCAL_MODEL, AttributeForm::Flag => custom(|_| Some(AttributeValue::Flag(true)), |_, _| Some(()));
+    HARDENBO: LOCAL_MODEL, AttributeForm::Flag => custom(|_| Some(AttributeValue::Flag(true)), |_, _| Some(())).inquiry("HardenGetBackout", &[]);
     IMGRCOVQ: LOCAL_MODEL, words(&["QMGR", "YES", "NO"]) => ignored("QMGR", MEDIA);
-    INITQ: LOCAL_MODEL, NAME => field(QLOCAL, initiation_queue);
-    MAXDEPTH: LOCAL_MODEL, NINES => field(QLOCAL, max_depth);
+    INITQ: LOCAL_MODEL, NAME => field(QLOCAL, initiation_queue).inquiry("InitiationQName", &[]);
+    MAXDEPTH: LOCAL_MODEL, NINES => field(QLOCAL, max_depth).inquiry("MaxQDepth", &[]);
     MAXFSIZE: LOCAL_MODEL, number_or("DEFAULT", 20, 267_386_880) => ignored("DEFAULT", FILES);
-    MAXMSGL: LOCAL_MODEL, MESSAGE_LENGTH => field(QLOCAL, max_message_length);
+    MAXMSGL: LOCAL_MODEL, MESSAGE_LENGTH => field(QLOCAL, max_message_length).inquiry("MaxMsgLength", &[]);
     MONQ: LOCAL_MODEL, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
-    MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence);
-    NPMCLASS: LOCAL_MODEL, one_of::<NonPersistentClass>() => field(QLOCAL, non_persistent_class);
+    MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence).inquiry("MsgDeliverySequence", &[("PRIORITY", 0), ("FIFO", 1)]).label("Delivery", "Delivery order");
+    NPMCLASS: LOCAL_MODEL, one_of::<NonPersistentClass>() => field(QLOCAL, non_persistent_class).inquiry("NonPersistentMessageClass", &[("NORMAL", 0), ("HIGH", 10)]).label("Delivery", "Non-persistent message class");
     // These two are FerryMQ's.
-    ORDERACT: LOCAL_MODEL, words(&["CONTINUE", "HOLD"]) => sparse("CONTINUE").since(Command::VERSION_OF_ORDER_KEYS);
-    ORDERKEY: LOCAL_MODEL, text(128) => sparse("").since(Command::VERSION_OF_ORDER_KEYS);
-    OTELPCTL: LOCAL_MODEL_REMOTE, words(&["QMGR", "MANUAL", "AUTO"]) => ignored("QMGR", TRACES).since(Command::VERSION_OF_DUMPS);
-    OTELTRAC: LOCAL_MODEL_REMOTE, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", TRACES).since(Command::VERSION_OF_DUMPS);
-    PROCESS: LOCAL_MODEL, AttributeForm::ProcessName => field(QLOCAL, process_name);
-    PROPCTL: LOCAL_MODEL_ALIAS, one_of::<PropertyControl>() => field(QLOCAL | QALIAS, property_control);
-    PUT: EVERY, one_of::<Enabled>() => field(BASE, put);
-    QDEPTHHI: LOCAL_MODEL, number(0, 100) => field(EVENTS, depth_high_percent);
-    QDEPTHLO: LOCAL_MODEL, number(0, 100) => field(EVENTS, depth_low_percent);
-    QDPHIEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, depth_high);
-    QDPLOEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, depth_low);
-    QDPMAXEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, queue_full);
-    QSVCIEV: LOCAL_MODEL, one_of::<ServiceIntervalEvent>() => field(EVENTS, service_interval_event);
-    QSVCINT: LOCAL_MODEL, NINES => field(EVENTS, service_interval as Milliseconds);
+    ORDERACT: LOCAL_MODEL, words(&["CONTINUE", "HOLD"]) => sparse("CONTINUE").since(13).inquiry("OrderAction", &[("CONTINUE", 0), ("HOLD", 1)]).label("Delivery", "Action when a message with a key fails");
+    ORDERKEY: LOCAL_MODEL, text(128) => sparse("").since(13).inquiry("OrderKey", &[]).label("Delivery", "Property for order per key");
+    OTELPCTL: LOCAL_MODEL_REMOTE, words(&["QMGR", "MANUAL", "AUTO"]) => ignored("QMGR", TRACES);
+    OTELTRAC: LOCAL_MODEL_REMOTE, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", TRACES);
+    PROCESS: LOCAL_MODEL, AttributeForm::ProcessName => field(QLOCAL, process_name).inquiry("ProcessName", &[]);
+    PROPCTL: LOCAL_MODEL_ALIAS, one_of::<PropertyControl>() => field(QLOCAL | QALIAS, property_control).inquiry("PropertyControl", &[("COMPAT", 0), ("NONE", 1), ("ALL", 2), ("FORCE", 3), ("V6COMPAT", 4)]);
+    PUT: EVERY, one_of::<Enabled>() => field(BASE, put).inquiry("InhibitPut", INHIBIT_NUMBERS);
+    QDEPTHHI: LOCAL_MODEL, number(0, 100) => field(EVENTS, depth_high_percent).inquiry("QDepthHighLimit", &[]);
+    QDEPTHLO: LOCAL_MODEL, number(0, 100) => field(EVENTS, depth_low_percent).inquiry("QDepthLowLimit", &[]);
+    QDPHIEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, depth_high).inquiry("QDepthHighEvent", EVENT_NUMBERS);
+    QDPLOEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, depth_low).inquiry("QDepthLowEvent", EVENT_NUMBERS);
+    QDPMAXEV: LOCAL_MODEL, one_of::<Enabled>() => field(EVENTS, queue_full).inquiry("QDepthMaxEvent", EVENT_NUMBERS);
+    QSVCIEV: LOCAL_MODEL, one_of::<ServiceIntervalEvent>() => field(EVENTS, service_interval_event).inquiry("QServiceIntervalEvent", &[("NONE", 0), ("HIGH", 1), ("OK", 2)]);
+    QSVCINT: LOCAL_MODEL, NINES => field(EVENTS, service_interval as Milliseconds).inquiry("QServiceInterval", &[]);
     RETINTVL: LOCAL_MODEL, NINES => ignored("999999999", RETENTION);
-    RNAME: REMOTE, NAME => field(QREMOTE, remote_name);
-    RQMNAME: REMOTE, AttributeForm::QueueManagerName => field(QREMOTE, remote_queue_manager);
+    RNAME: REMOTE, NAME => field(QREMOTE, remote_name).inquiry("RemoteQName", &[]);
+    RQMNAME: REMOTE, AttributeForm::QueueManagerName => field(QREMOTE, remote_queue_manager).inquiry("RemoteQMgrName", &[]);
     SCOPE: LOCAL_ALIAS_REMOTE, words(&["QMGR", "CELL"]) => ignored("QMGR", CELLS);
-    SHARE: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, share);
+    SHARE: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, share).inquiry("Shareability", &[]).label("Delivery", "Several consumers");
     STATQ: LOCAL_MODEL, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", STATISTICS);
     STREAMQ: LOCAL_MODEL, NAME => ignored("", STREAMING);
     STRMQOS: LOCAL_MODEL, words(&["BESTEF", "MUSTDUP"]) => ignored("BESTEF", STREAMING);
-    TARGET: ALIAS, NAME => field(QALIAS, target).synonyms(&["TARGQ"]);
-    TARGTYPE: ALIAS, one_of::<TargetType>() => field(QALIAS, target_type);
-    TRIGDATA: LOCAL_MODEL, text(64) => field(QLOCAL, trigger_data);
-    TRIGDPTH: LOCAL_MODEL, POSITIVE => field(QLOCAL, trigger_depth);
-    TRIGGER: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, trigger);
-    TRIGMPRI: LOCAL_MODEL, PRIORITY => field(QLOCAL, trigger_message_priority);
-    TRIGTYPE: LOCAL_MODEL, one_of::<TriggerType>() => field(QLOCAL, trigger_type);
+    TARGET: ALIAS, NAME => field(QALIAS, target).synonyms(&["TARGQ"]).inquiry("BaseQName", &[]);
+    TARGTYPE: ALIAS, one_of::<TargetType>() => field(QALIAS, target_type).inquiry("BaseType", &[("QUEUE", 1), ("TOPIC", 8)]);
+    TRIGDATA: LOCAL_MODEL, text(64) => field(QLOCAL, trigger_data).inquiry("TriggerData", &[]);
+    TRIGDPTH: LOCAL_MODEL, POSITIVE => field(QLOCAL, trigger_depth).inquiry("TriggerDepth", &[]);
+    TRIGGER: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, trigger).inquiry("TriggerControl", &[]);
+    TRIGMPRI: LOCAL_MODEL, PRIORITY => field(QLOCAL, trigger_message_priority).inquiry("TriggerMsgPriority", &[]);
+    TRIGTYPE: LOCAL_MODEL, one_of::<TriggerType>() => field(QLOCAL, trigger_type).inquiry("TriggerType", &[("NONE", 0), ("FIRST", 1), ("EVERY", 2), ("DEPTH", 3)]);
     // FerryMQ only.
-    UNIFORM: LOCAL_ALIAS_REMOTE, YES_NO => custom(|q| uniform::mark(&q.base().kept), |q, v| uniform::set_mark(&mut q.base_mut().kept, v, "YES")).since(Command::VERSION_OF_UNIFORM_CLUSTERS);
-    USAGE: LOCAL, one_of::<Usage>() => field(QLOCAL, usage);
-    USAGE: MODEL, words(&["NORMAL", "XMITQ"]) => field(QLOCAL, usage);
-    XMITQ: REMOTE, NAME => field(QREMOTE, transmission_queue);
+    UNIFORM: LOCAL_ALIAS_REMOTE, YES_NO => custom(|q| uniform::mark(&q.base().kept), |q, v| uniform::set_mark(&mut q.base_mut().kept, v, "YES"));
+    USAGE: LOCAL, one_of::<Usage>() => field(QLOCAL, usage).inquiry("Usage", USAGE_NUMBERS);
+    USAGE: MODEL, words(&["NORMAL", "XMITQ"]) => field(QLOCAL, usage).inquiry("Usage", USAGE_NUMBERS);
+    XMITQ: REMOTE, NAME => field(QREMOTE, transmission_queue).inquiry("XmitQName", &[]);
 }
 
 /// For z/OS alone. Source: IBM MQ, "DEFINE queues".
@@ -166,5 +163,20 @@ impl Tabled for Queue {
 
     fn kept_mut(&mut self) -> Option<&mut Attributes> {
         Some(&mut self.base_mut().kept)
+    }
+}
+
+// The accessors of `sparse` attributes.
+impl LocalQueue {
+    /// `ORDERKEY`: messages with the same value of this property are processed in order. `None`, the default, keeps no such order.
+    #[must_use]
+    pub fn order_key(&self) -> Option<&str> {
+        Some(keys::ORDERKEY.text(&self.base.kept).trim()).filter(|name| !name.is_empty())
+    }
+
+    /// `ORDERACT(HOLD)`: a message with a key is held on the queue instead of being dead-lettered, and stops its key. Default `CONTINUE`.
+    #[must_use]
+    pub fn holds_failed_keys(&self) -> bool {
+        keys::ORDERACT.text(&self.base.kept) == "HOLD"
     }
 }

@@ -5,11 +5,15 @@ use ferrymq_types::{
     Timestamp,
 };
 
-use crate::{
-    AliasQueue, Attributes, DefaultInputUse, DefinitionType, DeliverySequence, Enabled, LocalQueue,
-    ModelQueue, NonPersistentClass, ObjectKind, PropertyControl, Queue, QueueBase, QueueEvents,
-    RemoteQueue, TargetType, TriggerType, Usage,
+use super::{
+    AliasQueue, DefaultInputUse, DefinitionType, DeliverySequence, LocalQueue, ModelQueue,
+    NonPersistentClass, PropertyControl, Queue, QueueBase, RemoteQueue, TargetType, TriggerType,
+    Usage,
 };
+use crate::attribute::Attributes;
+use crate::events::QueueEvents;
+use crate::kind::ObjectKind;
+use crate::table::codec::Enabled;
 
 fn base(name: QueueName) -> QueueBase {
     QueueBase {
@@ -22,6 +26,7 @@ fn base(name: QueueName) -> QueueBase {
         cap_expiry: None,
         kept: Attributes::new(),
         altered: Timestamp::ZERO,
+        redirected: None,
     }
 }
 
@@ -113,22 +118,12 @@ impl ModelQueue {
 impl Queue {
     /// A queue of `kind` with IBM MQ's defaults; `None` if it is no kind of queue.
     pub(crate) fn with_defaults(kind: ObjectKind, name: QueueName) -> Option<Self> {
-        match kind {
-            ObjectKind::LocalQueue => Some(Self::Local(LocalQueue::with_defaults(name))),
-            ObjectKind::RemoteQueue => Some(Self::Remote(RemoteQueue::with_defaults(name))),
-            ObjectKind::AliasQueue => Some(Self::Alias(AliasQueue::with_defaults(name))),
-            ObjectKind::ModelQueue => Some(Self::Model(ModelQueue::with_defaults(name))),
-            ObjectKind::SenderChannel
-            | ObjectKind::ReceiverChannel
-            | ObjectKind::ServerConnectionChannel
-            | ObjectKind::ServerChannel
-            | ObjectKind::RequesterChannel
-            | ObjectKind::ClusterSenderChannel
-            | ObjectKind::ClusterReceiverChannel
-            | ObjectKind::Process
-            | ObjectKind::Redelivery
-            | ObjectKind::DeadLetterRule
-            | ObjectKind::Kept(_) => None,
-        }
+        let all = [
+            Self::Local(LocalQueue::with_defaults(name.clone())),
+            Self::Remote(RemoteQueue::with_defaults(name.clone())),
+            Self::Alias(AliasQueue::with_defaults(name.clone())),
+            Self::Model(ModelQueue::with_defaults(name)),
+        ];
+        all.into_iter().find(|it| it.kind() == kind)
     }
 }

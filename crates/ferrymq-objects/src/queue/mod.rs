@@ -8,25 +8,18 @@ mod redirection;
 use core::time::Duration;
 
 use ferrymq_types::{
-    ObjectId, Persistence, Priority, ProcessName, QueueManagerName, QueueName, Timestamp,
+    AttributeValue, ObjectId, Persistence, Priority, ProcessName, QueueManagerName, QueueName,
+    Timestamp,
 };
 
-use crate::table::Tabled;
-use crate::{
-    AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind, QueueEvents,
-};
+use crate::attribute::{AttributeError, Attributes};
+use crate::events::QueueEvents;
+use crate::kind::ObjectKind;
+use crate::table::codec::Enabled;
+use crate::table::uniform::has_mark;
+use crate::table::{Tabled, words};
 
 pub(crate) use attributes::keys;
-
-/// Whether something is allowed. `ENABLED`, `DISABLED`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum Enabled {
-    /// `ENABLED`.
-    #[default]
-    Yes,
-    /// `DISABLED`.
-    No,
-}
 
 /// What a local queue is for. `USAGE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -45,6 +38,7 @@ pub enum Usage {
     /// `POISON`: messages that nobody could process in any cycle. As `DLQ`.
     Poison,
 }
+words!(Usage: "NORMAL" = Normal, "XMITQ" = Transmission, "BACKOUT" = Backout, "DLQ" = DeadLetter, "EXPIRY" = Expiry, "POISON" = Poison);
 
 impl Usage {
     /// Whether it is for messages that failed or expired elsewhere: they do not expire again.
@@ -75,6 +69,7 @@ pub enum DeliverySequence {
     /// `FIFO`: priority does not count.
     Fifo,
 }
+words!(DeliverySequence: "PRIORITY" = Priority, "FIFO" = Fifo);
 
 /// What becomes of non-persistent messages over a restart. `NPMCLASS`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -85,6 +80,7 @@ pub enum NonPersistentClass {
     /// `HIGH`: kept over an orderly stop.
     High,
 }
+words!(NonPersistentClass: "NORMAL" = Normal, "HIGH" = High);
 
 /// How a local queue came to be, or what a model makes. `DEFTYPE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -97,6 +93,7 @@ pub enum DefinitionType {
     /// `TEMPDYN`: by the open of a model queue; it goes with the handle that made it, and holds no persistent messages.
     TemporaryDynamic,
 }
+words!(DefinitionType: "PREDEFINED" = Predefined, "PERMDYN" = PermanentDynamic, "TEMPDYN" = TemporaryDynamic);
 
 impl DefinitionType {
     /// Whether it ends with the handle that made it.
@@ -127,6 +124,7 @@ pub enum DefaultInputUse {
     /// `EXCL`.
     Exclusive,
 }
+words!(DefaultInputUse: "SHARED" = Shared, "EXCL" = Exclusive);
 
 /// How a getter has the properties of a message that does not say how it wants them. `PROPCTL`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -143,6 +141,7 @@ pub enum PropertyControl {
     /// `V6COMPAT`: in a header in front of the data. It has the folders that were put; blanks and order may be others.
     Version6,
 }
+words!(PropertyControl: "COMPAT" = Compatibility, "NONE" = None, "ALL" = All, "FORCE" = Force, "V6COMPAT" = Version6);
 
 /// When a trigger is due. `TRIGTYPE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -157,6 +156,7 @@ pub enum TriggerType {
     /// `NONE`.
     None,
 }
+words!(TriggerType: "FIRST" = First, "EVERY" = Every, "DEPTH" = Depth, "NONE" = None);
 
 /// What every kind of queue has.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -171,7 +171,7 @@ pub struct QueueBase {
     pub put: Enabled,
     /// `DEFPRTY`. Default 0.
     pub default_priority: Priority,
-    /// `DEFPSIST`. The default objects have `YES`, or `NO` before command version 14. The first definition on the path counts.
+    /// `DEFPSIST`. The default objects have `YES`, or `NO` if an earlier release created them. The first definition on the path counts.
     pub default_persistence: Persistence,
     /// `CAPEXPRY`, in tenths of a second in MQSC: how long a message that is put through it lasts at most; `None` is `NOLIMIT`, the
     /// default. The lowest on the path counts.
@@ -180,6 +180,8 @@ pub struct QueueBase {
     pub kept: Attributes,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
+    /// When an alias or a remote queue began to lead to its target, if that was before `altered`.
+    pub redirected: Option<Timestamp>,
 }
 
 /// A queue that holds messages. `QLOCAL`.
@@ -270,6 +272,7 @@ pub enum TargetType {
     /// `TOPIC`: what is put is published.
     Topic,
 }
+words!(TargetType: "QUEUE" = Queue, "TOPIC" = Topic);
 
 /// What the open of it makes a dynamic queue from. `QMODEL`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -301,6 +304,14 @@ impl Queue {
             Self::Alias(q) => &q.base,
             Self::Model(q) => &q.template.base,
         }
+    }
+}
+
+/// The queue, if it is a `QLOCAL`.
+pub(crate) const fn as_local(queue: &Queue) -> Option<&LocalQueue> {
+    match queue {
+        Queue::Local(q) => Some(q),
+        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
     }
 }
 
@@ -349,11 +360,11 @@ impl Queue {
         };
         let (low, high) = (q.events.depth_low_percent, q.events.depth_high_percent);
         if low > high {
-            let problem = AttributeProblem::Value {
-                given: low.to_string(),
-                allowed: format!("a number not above QDEPTHHI, which is {high}"),
-            };
-            return Err(AttributeError::new("QDEPTHLO", problem));
+            return Err(AttributeError::value(
+                "QDEPTHLO",
+                low.to_string(),
+                format!("a number not above QDEPTHHI, which is {high}"),
+            ));
         }
         q.check_order_key()
     }
@@ -375,5 +386,13 @@ impl Queue {
     #[must_use]
     pub fn setting(&self, keyword: &str) -> Option<AttributeValue> {
         self.value_of(keyword)
+    }
+}
+
+impl QueueBase {
+    /// Whether every member of its queue manager's uniform cluster has it, if there is one. `UNIFORM`.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        !has_mark(&self.kept, "NO")
     }
 }

@@ -1,25 +1,13 @@
-//! The attributes of order per key.
+//! Checks the attributes of order per key.
 
 use ferrymq_types::Properties;
 
-use super::{LocalQueue, Usage, keys};
-use crate::{AttributeError, AttributeProblem};
+use super::{LocalQueue, Usage};
+use crate::attribute::AttributeError;
 
 impl LocalQueue {
     /// The `ORDERKEY` that gives all messages of a queue the same key.
     pub const SINGLE_ORDER_KEY: &'static str = "*";
-
-    /// `ORDERKEY`: messages with the same value of this property are processed in order. `None`, the default, keeps no such order.
-    #[must_use]
-    pub fn order_key(&self) -> Option<&str> {
-        Some(keys::ORDERKEY.text(&self.base.kept).trim()).filter(|name| !name.is_empty())
-    }
-
-    /// `ORDERACT(HOLD)`: a message with a key is held on the queue instead of being dead-lettered, and stops its key. Default `CONTINUE`.
-    #[must_use]
-    pub fn holds_failed_keys(&self) -> bool {
-        keys::ORDERACT.text(&self.base.kept) == "HOLD"
-    }
 
     pub(super) fn check_order_key(&self) -> Result<(), AttributeError> {
         let (keyword, given, allowed) = match self.order_key() {
@@ -50,10 +38,6 @@ impl LocalQueue {
             }
             None | Some(_) => return Ok(()),
         };
-        let (given, allowed) = (given.to_owned(), allowed.to_owned());
-        Err(AttributeError::new(
-            keyword,
-            AttributeProblem::Value { given, allowed },
-        ))
+        Err(AttributeError::value(keyword, given, allowed))
     }
 }

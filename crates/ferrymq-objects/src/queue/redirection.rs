@@ -1,9 +1,9 @@
-//! When an alias or a remote queue began to lead to its target. Their released types have no field for that time.
+//! When an alias or a remote queue began to lead to its target.
 
 use ferrymq_types::Timestamp;
 
 use super::Queue;
-use crate::table::{Tabled, stored};
+use crate::table::Tabled;
 
 /// The attributes that decide where a name leads, and on which queue managers it does.
 const ROUTE: [&str; 10] = [
@@ -12,20 +12,18 @@ const ROUTE: [&str; 10] = [
 ];
 
 impl Queue {
-    /// The last change of where an alias or a remote queue leads. Before command version 13, any change counts.
+    /// The last change of where an alias or a remote queue leads.
     #[must_use]
     pub fn redirected(&self) -> Timestamp {
         let base = self.base();
-        stored::time(&base.kept, stored::REDIRECTED).unwrap_or(base.altered)
+        base.redirected.unwrap_or(base.altered)
     }
 
     /// `None` is the time of the last change.
     pub(crate) fn set_redirected(&mut self, time: Option<Timestamp>) {
         if let Self::Alias(_) | Self::Remote(_) = self {
             let base = self.base_mut();
-            let earlier = time.filter(|it| *it < base.altered);
-            base.kept
-                .put(stored::REDIRECTED, earlier.map(stored::millis));
+            base.redirected = time.filter(|it| *it < base.altered);
         }
     }
 

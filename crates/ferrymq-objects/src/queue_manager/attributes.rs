@@ -1,23 +1,23 @@
 //! The attribute table of queue managers.
 
-use ferrymq_types::{ATTRIBUTE_MAX, ClusterName, MESSAGE_LENGTH_MAX, PRIORITY_MAX};
+use ferrymq_types::{ATTRIBUTE_MAX, AttributeValue, ClusterName, MESSAGE_LENGTH_MAX, PRIORITY_MAX};
 
+use super::QueueManagerAttributes;
+use super::replicas::NODE_NAMES;
+use crate::attribute::{AttributeForm, AttributeProblem, AttributeSpec, Attributes};
+use crate::authority_record::AuthorityChecks;
 use crate::clusters::CLUSTERS_MAX;
-use crate::replicas::NODE_NAMES;
-use crate::table::codec::{Limit, Milliseconds, date, time};
+use crate::kind::ObjectKind;
+use crate::table::codec::{Enabled, Limit, Milliseconds, date, time};
 use crate::table::forms::{
-    DESCRIPTION, NAME, NINES, ON_OFF, POSITIVE, SHOWN, YES_NO, limit, number, number_or, one_of,
-    text, words,
+    DESCRIPTION, EVENT_NUMBERS, NAME, NINES, ON_OFF, POSITIVE, SHOWN, YES_NO, limit, number,
+    number_or, one_of, text, words,
 };
 use crate::table::reasons::{
     CERTIFICATES, CLUSTER_QUEUES, CUSTOM, EXITS, MEDIA, PUBLICATIONS, REPOSITORIES, STATISTICS,
     TRACES,
 };
-use crate::table::{Row, Tabled, attributes, find, find_spec, specs};
-use crate::{
-    AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes, AuthorityChecks,
-    Command, Enabled, NoEffect, ObjectKind, QueueManagerAttributes,
-};
+use crate::table::{NoEffect, Row, Tabled, attributes, find, find_spec, specs};
 
 /// Names of clusters.
 const CLUSTERS: AttributeForm = AttributeForm::List {
@@ -65,13 +65,13 @@ attributes! {
     ACCTMQI: SWITCH => ignored("OFF", STATISTICS);
     ACCTQ: SWITCH_ALL => ignored("OFF", STATISTICS);
     ACTIVREC: REPORTS => ignored("MSG", ACTIVITY);
-    ACTVCONO: ON_OFF => ignored("DISABLED", TRACES).since(Command::VERSION_OF_DUMPS);
-    ACTVTRC: SWITCH => ignored("OFF", TRACES).since(Command::VERSION_OF_DUMPS);
-    ALTDATE: SHOWN => computed(|o| Some(date(o.altered)));
-    ALTTIME: SHOWN => computed(|o| Some(time(o.altered)));
-    AUTHOREV: one_of::<Enabled>() => field(events.authority).since(Command::VERSION_OF_KEPT);
+    ACTVCONO: ON_OFF => ignored("DISABLED", TRACES);
+    ACTVTRC: SWITCH => ignored("OFF", TRACES);
+    ALTDATE: SHOWN => computed(|o| Some(date(o.altered))).inquiry("AlterationDate", &[]);
+    ALTTIME: SHOWN => computed(|o| Some(time(o.altered))).inquiry("AlterationTime", &[]);
+    AUTHOREV: one_of::<Enabled>() => field(events.authority);
     // FerryMQ only: IBM MQ always checks.
-    AUTHREC: one_of::<AuthorityChecks>() => field(authority_checks).since(Command::VERSION_OF_AUTHORITIES);
+    AUTHREC: one_of::<AuthorityChecks>() => field(authority_checks);
     CCSID: number(1, 65_535) => ignored("1208", TEXT);
     CERTLABL: text(64) => sparse("");
     CERTVPOL: words(&["ANY", "RFC5280", "NONE"]) => ignored("ANY", CERTIFICATES);
@@ -84,54 +84,54 @@ attributes! {
     CLWLEXIT: text(128) => ignored("", EXITS);
     CLWLLEN: NINES => ignored("100", EXITS);
     CLWLMRUC: number(1, 999_999_999) => sparse("999999999");
-    CLWLUSEQ: words(&["LOCAL", "ANY"]) => sparse("LOCAL");
+    CLWLUSEQ: words(&["LOCAL", "ANY"]) => sparse("LOCAL").inquiry("CLWLUseQ", &[("LOCAL", 0), ("ANY", 1)]);
     CMDEV: words(&["DISABLED", "ENABLED", "NODISPLAY"]) => ignored("DISABLED", EVENTS);
     CONFIGEV: ON_OFF => ignored("DISABLED", EVENTS);
     CONNAUTH: AttributeForm::ObjectName => sparse("");
     CRDATE: SHOWN => computed(|o| Some(date(o.created)));
     CRTIME: SHOWN => computed(|o| Some(time(o.created)));
     CUSTOM: text(128) => ignored("", CUSTOM);
-    DEADQ: NAME => field(dead_letter_queue_name);
+    DEADQ: NAME => field(dead_letter_queue_name).inquiry("DeadLetterQName", &[]);
     DEFCLXQ: words(&["SCTQ", "CHANNEL"]) => ignored("CHANNEL", CLUSTER_QUEUES);
-    DEFXMITQ: NAME => field(default_transmission_queue);
-    DESCR: DESCRIPTION => field(description);
+    DEFXMITQ: NAME => field(default_transmission_queue).inquiry("DefXmitQName", &[]);
+    DESCR: DESCRIPTION => field(description).inquiry("QMgrDesc", &[]);
     IMGINTVL: number_or("OFF", 1, 999_999_999) => ignored("60", MEDIA);
     IMGLOGLN: number_or("OFF", 1, 999_999_999) => ignored("OFF", MEDIA);
     IMGRCOVO: YES_NO => ignored("YES", MEDIA);
     IMGRCOVQ: YES_NO => ignored("YES", MEDIA);
     IMGSCHED: words(&["MANUAL", "AUTO"]) => ignored("MANUAL", MEDIA);
-    INHIBTEV: one_of::<Enabled>() => field(events.inhibit);
+    INHIBTEV: one_of::<Enabled>() => field(events.inhibit).inquiry("InhibitEvent", EVENT_NUMBERS);
     INITKEY: AttributeForm::Secret => ignored("", KEY_STORES);
     IPADDRV: words(&["IPV4", "IPV6"]) => ignored("IPV4", NETWORK);
     KEYRPWD: AttributeForm::Secret => ignored("", KEY_STORES);
-    LOCALEV: one_of::<Enabled>() => field(events.local);
+    LOCALEV: one_of::<Enabled>() => field(events.local).inquiry("LocalEvent", EVENT_NUMBERS);
     LOGGEREV: ON_OFF => ignored("DISABLED", EVENTS);
-    MARKINT: limit(0, ATTRIBUTE_MAX) => field(mark_interval as Limit<Milliseconds>);
-    MAXHANDS: NINES => field(max_handles);
-    MAXMSGL: number(32_768, MESSAGE_LENGTH_MAX as u64) => field(max_message_length);
-    MAXPROPL: limit(0, MESSAGE_LENGTH_MAX) => field(max_properties_length as Limit);
+    MARKINT: limit(0, ATTRIBUTE_MAX) => field(mark_interval as Limit<Milliseconds>).inquiry("MsgMarkBrowseInterval", &[]);
+    MAXHANDS: NINES => field(max_handles).inquiry("MaxHandles", &[]);
+    MAXMSGL: number(32_768, MESSAGE_LENGTH_MAX as u64) => field(max_message_length).inquiry("MaxMsgLength", &[]);
+    MAXPROPL: limit(0, MESSAGE_LENGTH_MAX) => field(max_properties_length as Limit).inquiry("MaxPropertiesLength", &[]);
     MAXPRTY: SHOWN => computed(|_| Some(AttributeValue::Number(PRIORITY_MAX.into())));
-    MAXUMSGS: POSITIVE => field(max_uncommitted_messages);
+    MAXUMSGS: POSITIVE => field(max_uncommitted_messages).inquiry("MaxUncommittedMsgs", &[]);
     MONACLS: words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
     MONCHL: LEVELS => ignored("OFF", STATISTICS);
     MONQ: LEVELS => ignored("OFF", STATISTICS);
-    OTELPCTL: words(&["MANUAL", "AUTO"]) => ignored("MANUAL", TRACES).since(Command::VERSION_OF_DUMPS);
-    OTELTRAC: SWITCH_ALL => ignored("OFF", TRACES).since(Command::VERSION_OF_DUMPS);
+    OTELPCTL: words(&["MANUAL", "AUTO"]) => ignored("MANUAL", TRACES);
+    OTELTRAC: SWITCH_ALL => ignored("OFF", TRACES);
     PARENT: AttributeForm::QueueManagerName => ignored("", PUBLICATIONS);
-    PERFMEV: one_of::<Enabled>() => field(events.performance);
+    PERFMEV: one_of::<Enabled>() => field(events.performance).inquiry("PerformanceEvent", EVENT_NUMBERS);
     PSCLUS: ON_OFF => ignored("ENABLED", PUBLICATIONS);
     PSMODE: words(&["ENABLED", "COMPAT", "DISABLED"]) => ignored("ENABLED", SWITCHES);
     PSNPMSG: words(&["DISCARD", "KEEP"]) => ignored("DISCARD", PUBLICATIONS);
     PSNPRES: words(&["NORMAL", "SAFE", "DISCARD", "KEEP"]) => ignored("NORMAL", PUBLICATIONS);
     PSRTYCNT: NINES => ignored("5", PUBLICATIONS);
     PSSYNCPT: words(&["IFPER", "YES"]) => ignored("IFPER", PUBLICATIONS);
-    QMID: SHOWN => computed(|o| Some(AttributeValue::Text(o.id_text())));
-    REMOTEEV: one_of::<Enabled>() => field(events.remote);
-    REPLICAS: NODE_NAMES => sparse("").since(Command::VERSION_OF_REPLICAS);
+    QMID: SHOWN => computed(|o| Some(AttributeValue::Text(o.id_text()))).inquiry("QMgrIdentifier", &[]);
+    REMOTEEV: one_of::<Enabled>() => field(events.remote).inquiry("RemoteEvent", EVENT_NUMBERS);
+    REPLICAS: NODE_NAMES => sparse("");
     REPOS: AttributeForm::ObjectName => ignored("", REPOSITORIES);
     REPOSNL: AttributeForm::ObjectName => ignored("", REPOSITORIES);
     // Write-only, for `RESUME QMGR`.
-    RESUME: CLUSTERS => custom(|_| None, resume).since(Command::VERSION_OF_CLUSTERS);
+    RESUME: CLUSTERS => custom(|_| None, resume);
     REVDNS: ON_OFF => ignored("ENABLED", HOST_NAMES);
     ROUTEREC: REPORTS => ignored("MSG", ACTIVITY);
     SCHINIT: START => ignored("QMGR", COMMANDS);
@@ -147,13 +147,13 @@ attributes! {
     STATINT: INTERVAL => sparse("1800");
     STATMQI: SWITCH => ignored("OFF", STATISTICS);
     STATQ: SWITCH_ALL => ignored("OFF", STATISTICS);
-    STRSTPEV: one_of::<Enabled>() => field(events.start_stop);
-    SUBDLQ: words(&["SUB", "TOPIC"]) => sparse("SUB").since(Command::VERSION_OF_TOPIC_DEAD_LETTERS);
+    STRSTPEV: one_of::<Enabled>() => field(events.start_stop).inquiry("StartStopEvent", EVENT_NUMBERS);
+    SUBDLQ: words(&["SUB", "TOPIC"]) => sparse("SUB").since(13);
     SUITEB: SUITES => ignored("NONE", CERTIFIED_MODES);
-    SUSPEND: CLUSTERS => custom(suspended, suspend).since(Command::VERSION_OF_CLUSTERS);
+    SUSPEND: CLUSTERS => custom(suspended, suspend);
     TREELIFE: number(0, 604_000) => ignored("1800", TREE);
-    TRIGINT: NINES => field(trigger_interval as Milliseconds);
-    UNICLUS: AttributeForm::ObjectName => sparse("").since(Command::VERSION_OF_UNIFORM_CLUSTERS);
+    TRIGINT: NINES => field(trigger_interval as Milliseconds).inquiry("TriggerInterval", &[]);
+    UNICLUS: AttributeForm::ObjectName => sparse("");
 }
 
 fn suspended(qmgr: &QueueManagerAttributes) -> Option<AttributeValue> {
@@ -227,5 +227,5 @@ pub fn queue_manager_no_effect(keyword: &str, value: Option<&AttributeValue>) ->
 
 /// The attributes of a queue manager, alphabetically.
 pub fn queue_manager_attributes() -> impl Iterator<Item = &'static AttributeSpec> {
-    specs::<QueueManagerAttributes>(None)
+    specs::<QueueManagerAttributes>(None).into_iter()
 }

@@ -1,26 +1,35 @@
 //! A queue manager: its own attributes and the objects that it owns.
 
 pub(crate) mod attributes;
-pub(crate) mod system_objects;
+pub(crate) mod replicas;
 
 use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_types::{
-    ChannelName, ClusterName, MESSAGE_LENGTH_DEFAULT, ObjectName, ProcessName, QueueManagerId,
-    QueueManagerName, QueueName, Timestamp, UNIT_OF_WORK_MESSAGES_DEFAULT,
+    AttributeValue, ChannelName, ClusterName, MESSAGE_LENGTH_DEFAULT, ObjectName, ProcessName,
+    QueueManagerId, QueueManagerName, QueueName, Timestamp, UNIT_OF_WORK_MESSAGES_DEFAULT,
 };
 use imbl::ordmap::DiffItem;
 
-use crate::events::INTERVAL_DEFAULT;
-use crate::table::{Tabled, mqsc_date, mqsc_time, stored};
-use crate::{
-    AttributeError, AttributeValue, Attributes, AuthorityChecks, AuthorityProfile,
-    AuthorityRecords, Channel, ChannelRule, Clusters, DeadLetterRule, DefinitionKey, Enabled,
-    KeptName, KeptObject, LastChange, LocalQueue, Process, Queue, QueueManagerEvents,
-    RedeliveryPattern, RedeliveryPolicy, Usage,
-};
+use self::replicas::REPLICAS;
+use crate::attribute::Attributes;
+use crate::authority_record::{AuthorityChecks, AuthorityProfile, AuthorityRecords};
+use crate::channel::{Channel, SenderChannel};
+use crate::channel_rule::ChannelRule;
+use crate::clusters::{ClusterMember, Clusters};
+use crate::dead_letter_rule::DeadLetterRule;
+use crate::events::{INTERVAL_DEFAULT, QueueManagerEvents};
+use crate::kept::{KeptName, KeptObject};
+use crate::kind::KeptKind;
+use crate::last_change::{DefinitionKey, LastChange};
+use crate::policy::RedeliveryPolicy;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::process::Process;
+use crate::queue::{LocalQueue, Queue, Usage};
+use crate::table::codec::Enabled;
+use crate::table::{Tabled, mqsc_date, mqsc_time};
 
 pub(crate) use attributes::keys;
 
@@ -43,7 +52,7 @@ pub struct QueueManagerAttributes {
     pub max_properties_length: Option<u32>,
     /// `MAXUMSGS`, messages of one unit of work. Default 10000.
     pub max_uncommitted_messages: u32,
-    /// `MAXHANDS`, handles of one connection. Default 256; 4,096 in a queue manager created with command version 13.
+    /// `MAXHANDS`, handles of one connection. Default 4096; 256 if release 0.2.0 or an earlier one created it.
     pub max_handles: u32,
     /// `TRIGINT`, in milliseconds in MQSC: how long after a trigger message of `TRIGTYPE(FIRST)` another message triggers
     /// again. Default 999999999.
@@ -67,13 +76,11 @@ pub struct QueueManagerAttributes {
     pub altered: Timestamp,
 }
 
+/// The keyword of the queue manager attribute that names its uniform cluster.
+pub const UNICLUS: &str = "UNICLUS";
+
 /// Default of `MAXHANDS`.
 const HANDLES_DEFAULT: u32 = 256;
-
-impl QueueManagerAttributes {
-    /// `MAXHANDS` of new queue managers. JMS frameworks cache a producer for each destination, and a subscriber takes two handles.
-    pub(crate) const MANY_HANDLES: u32 = 4096;
-}
 
 /// Default of `MARKINT`.
 const MARK_INTERVAL_DEFAULT: Duration = Duration::from_secs(5);
@@ -108,6 +115,12 @@ impl QueueManagerAttributes {
         }
     }
 
+    /// `UNICLUS`, unless it is blank.
+    #[must_use]
+    pub fn uniform_cluster(&self) -> Option<ClusterName> {
+        ClusterName::new(keys::UNICLUS.get(&self.kept)?.as_str()?).ok()
+    }
+
     /// `CERTLABL`, unless it is blank.
     #[must_use]
     pub fn certificate_label(&self) -> Option<&str> {
@@ -133,12 +146,12 @@ impl QueueManagerAttributes {
     /// `QMID` as shown: the name, and date and time of the creation.
     #[must_use]
     pub fn id_text(&self) -> String {
-        Self::id_text_at(&self.name, self.created)
-    }
-
-    /// For one name, these texts sort by time.
-    pub(crate) fn id_text_at(name: &QueueManagerName, created: Timestamp) -> String {
-        format!("{name}_{}_{}", mqsc_date(created), mqsc_time(created))
+        format!(
+            "{}_{}_{}",
+            self.name,
+            mqsc_date(self.created),
+            mqsc_time(self.created)
+        )
     }
 
     /// What commands can set, with its values.
@@ -146,8 +159,8 @@ impl QueueManagerAttributes {
     pub fn settings(&self) -> Attributes {
         // Without a blank `REPLICAS` or `UNICLUS`, its export also applies to a replicated queue manager or a member.
         self.settable()
-            .filter(|(keyword, _)| *keyword != crate::UNICLUS || self.uniform_cluster().is_some())
-            .filter(|(keyword, _)| *keyword != crate::REPLICAS || self.is_replicated())
+            .filter(|(keyword, _)| *keyword != UNICLUS || self.uniform_cluster().is_some())
+            .filter(|(keyword, _)| *keyword != REPLICAS || self.is_replicated())
             .collect()
     }
 
@@ -155,35 +168,6 @@ impl QueueManagerAttributes {
     #[must_use]
     pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
         self.all()
-    }
-
-    /// Everything, for a snapshot: [`QueueManagerAttributes::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        let fixed = [
-            (stored::QMNAME, AttributeValue::text(self.name.as_str())),
-            (stored::QMIDBYTES, AttributeValue::Text(self.id.to_string())),
-            (stored::CREATED, stored::millis(self.created)),
-            (stored::ALTERED, stored::millis(self.altered)),
-        ];
-        self.to_store(fixed)
-    }
-
-    /// Reads what [`QueueManagerAttributes::to_attributes`] made. An attribute that is missing, because it came later, has
-    /// its default.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
-    /// name, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let name = stored::name(attributes, stored::QMNAME)?;
-        let id = stored::parsed(attributes, stored::QMIDBYTES, |text| {
-            QueueManagerId::from_hex(text).filter(|id| id.to_string() == text)
-        })?;
-        let mut found = Self::with_defaults(name, id, stored::time(attributes, stored::CREATED)?);
-        found.altered = stored::time(attributes, stored::ALTERED)?;
-        found.set_stored(attributes, &stored::KEYS)?;
-        Ok(found)
     }
 }
 
@@ -232,6 +216,24 @@ pub struct QueueManager {
 }
 
 impl QueueManager {
+    /// A queue manager without objects.
+    pub(crate) fn empty(attributes: QueueManagerAttributes, node: u64) -> Self {
+        Self {
+            attributes,
+            queues: ObjectMap::new(),
+            channels: ObjectMap::new(),
+            processes: ObjectMap::new(),
+            channel_rules: ObjectMap::new(),
+            redelivery: ObjectMap::new(),
+            dead_letter_rules: ObjectMap::new(),
+            kept: ObjectMap::new(),
+            authorities: ObjectMap::new(),
+            changes: ObjectMap::new(),
+            clusters: Arc::default(),
+            node,
+        }
+    }
+
     /// What a local queue is for, as it is treated: one that `DEADQ` names is a dead-letter queue while it is named, whatever its
     /// `USAGE` says.
     #[must_use]
@@ -243,6 +245,22 @@ impl QueueManager {
         } else {
             queue.usage
         }
+    }
+
+    /// The name as the queue's definition has it, if that knows the application's form.
+    #[must_use]
+    pub fn full_name<'a>(&'a self, name: &'a QueueName) -> &'a QueueName {
+        let defined = self.queues.get(name).map(|queue| &queue.base().name);
+        defined
+            .filter(|defined| defined.has_two_forms())
+            .unwrap_or(name)
+    }
+
+    /// The queue that has this name, and not another name with the same hash.
+    #[must_use]
+    pub fn queue(&self, name: &QueueName) -> Option<&Queue> {
+        let found = self.queues.get(name)?;
+        (!name.collides_with(&found.base().name)).then_some(found)
     }
 
     /// The queues whose definitions are not what they were, with both versions. Costs what changed, not what there is.
@@ -266,5 +284,56 @@ impl QueueManager {
         let mut policies: Vec<_> = self.redelivery.values().collect();
         policies.sort_by(|a, b| a.pattern.definition_order(&b.pattern));
         policies
+    }
+
+    /// Its definitions with what it knows of others in its clusters. One that knows of none is the same.
+    #[must_use]
+    pub fn knowing(self: &Arc<Self>, clusters: Clusters) -> Arc<Self> {
+        let mut knowing = Arc::clone(self);
+        if *self.clusters != clusters {
+            Arc::make_mut(&mut knowing).clusters = Arc::new(clusters);
+        }
+        knowing
+    }
+
+    /// The names of a name list; `None` if there is none of this name.
+    #[must_use]
+    pub fn name_list(&self, list: &str) -> Option<&[String]> {
+        let list = KeptName::new(KeptKind::NameList, list).ok()?;
+        Some(self.kept.get(&list)?.names())
+    }
+
+    /// Whether a channel of this name is defined, or leads to another queue manager of a cluster.
+    #[must_use]
+    pub fn has_channel(&self, name: &ChannelName) -> bool {
+        self.channels.contains_key(name) || self.clusters.senders.contains_key(name)
+    }
+
+    /// Every channel that sends: those that are defined, and those that lead to others of its clusters. A definition of a cluster sender
+    /// runs as what the receiver says.
+    pub fn senders(&self) -> impl Iterator<Item = &SenderChannel> {
+        let defined = self.channels.values().filter_map(Channel::sending);
+        defined.chain(self.clusters.senders.values().map(Arc::as_ref))
+    }
+
+    /// The channel of this name that sends, as [`QueueManager::senders`] has it.
+    #[must_use]
+    pub fn sender(&self, name: &ChannelName) -> Option<&SenderChannel> {
+        let defined = self.channels.get(name).and_then(Channel::sending);
+        defined.or_else(|| self.clusters.senders.get(name).map(Arc::as_ref))
+    }
+
+    /// The other members of its uniform cluster that have a cluster receiver, by name.
+    pub fn uniform_peers(&self) -> impl Iterator<Item = &Arc<ClusterMember>> {
+        let cluster = self.attributes.uniform_cluster();
+        self.clusters.members.iter().filter(move |member| {
+            !member.is_local && Some(&member.cluster) == cluster.as_ref() && !member.is_outsider
+        })
+    }
+
+    /// Whether `name` is one of the [`Self::uniform_peers`].
+    #[must_use]
+    pub fn is_uniform_peer(&self, name: &QueueManagerName) -> bool {
+        self.uniform_peers().any(|it| it.queue_manager == *name)
     }
 }

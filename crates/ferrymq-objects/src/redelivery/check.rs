@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::QueueName;
 
-use super::lookup::{as_local, queues_matching, queues_within};
+use super::lookup::{queues_matching, queues_within};
 use super::naming::Naming;
 use super::policies::Policies;
-use super::{Merged, merged};
-use crate::{
-    BUILT_IN, CommandError, DeadLetterMode, ExpiryAction, FailuresAllowed, LocalQueue, Queue,
-    QueueManager, Redelivery, RedeliveryPattern, RedeliveryPolicy, Usage,
-};
+use super::{BUILT_IN, Merged, Redelivery, merged};
+use crate::error::CommandError;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::policy::{DeadLetterMode, ExpiryAction, FailuresAllowed, RedeliveryPolicy};
+use crate::queue::{LocalQueue, Queue, Usage, as_local};
+use crate::queue_manager::QueueManager;
 
 /// What is wrong and what to do, each with the pattern of the policy that it is about, if it is about one alone.
 type Complaints = BTreeSet<(Option<RedeliveryPattern>, String)>;
@@ -27,9 +28,8 @@ pub(crate) fn check_change(
     queue_manager: &QueueManager,
     pattern: &RedeliveryPattern,
     changed: Option<&RedeliveryPolicy>,
-    version: u32,
+    naming: Naming,
 ) -> Result<(), CommandError> {
-    let naming = Naming::of_version(version);
     let (before, after) = (
         Policies::of(queue_manager, naming),
         Policies::after(queue_manager, pattern, changed, naming),
@@ -62,9 +62,9 @@ pub(crate) fn check_change(
 pub(crate) fn check_new_queue(
     queue_manager: &QueueManager,
     queue: &LocalQueue,
-    version: u32,
+    naming: Naming,
 ) -> Result<(), CommandError> {
-    let policies = Policies::of(queue_manager, Naming::of_version(version));
+    let policies = Policies::of(queue_manager, naming);
     for (target, owner) in owned(queue_manager, &policies, queue) {
         if !may_clash(queue_manager, &policies, &target, &owner) {
             continue;
@@ -549,7 +549,7 @@ mod tests {
             QueueManagerId::NONE,
             Timestamp::ZERO,
         );
-        let mut qmgr = QueueManager::create(attributes, 1, &mut ObjectId::new(1), 1);
+        let mut qmgr = crate::migrate::new_queue_manager(attributes, 1, &mut ObjectId::new(1), 1);
         qmgr.queues.clear();
         for name in queues {
             let queue = LocalQueue::with_defaults(name.parse().unwrap());

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_types::QueueName;
 
 use super::naming::Naming;
-use crate::{LocalQueue, ObjectMap, Queue, QueueManager, RedeliveryPattern, Usage};
+use crate::policy::pattern::RedeliveryPattern;
+use crate::queue::{LocalQueue, Queue, Usage, as_local};
+use crate::queue_manager::{ObjectMap, QueueManager};
 
 type Found<'a, V> = BTreeMap<&'a RedeliveryPattern, &'a V>;
 
@@ -90,13 +92,6 @@ fn next_words<'a, V>(map: &'a ObjectMap<RedeliveryPattern, V>, prefix: &str) -> 
         };
         words.insert(word);
         from = after;
-    }
-}
-
-pub(super) const fn as_local(queue: &Queue) -> Option<&LocalQueue> {
-    match queue {
-        Queue::Local(local) => Some(local),
-        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
     }
 }
 

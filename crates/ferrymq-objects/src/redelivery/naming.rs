@@ -4,25 +4,20 @@ use ferrymq_types::QueueName;
 
 use super::lookup::overlapping;
 use super::subscriptions::TOPICS;
-use crate::{Command, ObjectMap, RedeliveryPattern, RedeliveryPolicy, Usage};
+use crate::policy::RedeliveryPolicy;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::queue::Usage;
+use crate::queue_manager::ObjectMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Naming {
     /// The application's name, and the MQ name, so that the policies of release 0.2.0 still apply.
     Full,
-    /// Only MQ names, as in release 0.2.0. Commands are checked so while such a node may apply them.
+    /// Only MQ names. The commands that release 0.2.0 logged are checked so.
     Mq,
 }
 
 impl Naming {
-    pub(super) const fn of_version(version: u32) -> Self {
-        if version >= Command::VERSION_OF_FULL_NAMES {
-            Self::Full
-        } else {
-            Self::Mq
-        }
-    }
-
     pub(super) fn text(self, name: &QueueName) -> &str {
         match self {
             Self::Full => name.as_str(),

@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use super::lookup::overlapping;
 use super::naming::Naming;
 use super::{Merged, merged};
-use crate::{ObjectMap, QueueManager, RedeliveryPattern, RedeliveryPolicy, Usage};
+use crate::policy::RedeliveryPolicy;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::queue::Usage;
+use crate::queue_manager::{ObjectMap, QueueManager};
 
 pub(super) struct Policies<'a> {
     map: ObjectMap<RedeliveryPattern, RedeliveryPolicy>,

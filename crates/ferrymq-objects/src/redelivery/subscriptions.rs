@@ -2,8 +2,10 @@
 
 use ferrymq_types::{QueueName, Subscriber};
 
+use super::Redelivery;
 use super::targets::TargetName;
-use crate::{Queue, QueueManager, Redelivery, Usage};
+use crate::queue::{Queue, Usage};
+use crate::queue_manager::QueueManager;
 
 /// Precedes a topic in the name that patterns match.
 pub(super) const TOPICS: &str = "SYSTEM.TOPIC.";

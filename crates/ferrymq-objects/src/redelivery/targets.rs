@@ -4,11 +4,15 @@ use std::collections::BTreeSet;
 
 use ferrymq_types::QueueName;
 
+use super::Redelivery;
 use super::subscriptions::{DURABLE, NON_DURABLE, TOPICS};
-use crate::{ExpiryAction, QueueManager, Redelivery, RedeliveryPattern, Usage};
+use crate::policy::ExpiryAction;
+use crate::policy::pattern::RedeliveryPattern;
+use crate::queue::Usage;
+use crate::queue_manager::QueueManager;
 
 /// Hexadecimal digits in a [hashed](TargetName::hashed) name.
-const HASH_LENGTH: usize = 8;
+pub(crate) const HASH_LENGTH: usize = 8;
 
 /// The parts of an individual queue's name.
 pub(crate) struct TargetName<'a> {
@@ -30,27 +34,8 @@ impl TargetName<'_> {
             .find_map(|form| QueueName::new(&self.around(form)).ok())
     }
 
-    fn has_label(&self) -> bool {
+    pub(crate) fn has_label(&self) -> bool {
         self.source.starts_with(DURABLE) || self.source.starts_with(NON_DURABLE)
-    }
-
-    /// The name that release 0.2.0 gave a subscription's queue, if IBM MQ would refuse the plain one. It must never change.
-    pub(crate) fn hashed(&self) -> Option<QueueName> {
-        if !self.has_label() {
-            return None;
-        }
-        let is_valid = |c: char| c.is_ascii_alphanumeric() || "./_%".contains(c);
-        let mut label = self.source.replace(|c| !is_valid(c), "_");
-        let room = QueueName::LENGTH_MAX.saturating_sub(self.around("").len());
-        if label.len() <= room && label == self.source {
-            return None;
-        }
-        // FNV-1a.
-        let hash = self.source.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
-            (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
-        });
-        label.truncate(room.saturating_sub(HASH_LENGTH + 1));
-        QueueName::new(&self.around(&format!("{label}.{hash:08X}"))).ok()
     }
 
     /// Whether a hash may hide the end of the source's name from authority profiles.

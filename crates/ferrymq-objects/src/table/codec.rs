@@ -8,11 +8,6 @@ use ferrymq_types::{
 };
 
 use super::forms::NO_LIMIT;
-use crate::{
-    DefaultInputUse, DefinitionType, DeliverySequence, Enabled, MessageCompression, MessageSpeed,
-    NonPersistentClass, PropertyControl, PutAuthority, ServiceIntervalEvent,
-    SslClientAuthentication, TargetType, TriggerType, Usage, UseDlq,
-};
 
 /// How a field of type `F` appears in MQSC.
 pub(crate) trait Codec<F> {
@@ -45,6 +40,7 @@ codec!(Plain: u32, |n| AttributeValue::number(*n), |v| v.as_u32());
 codec!(Plain: u64, |n| AttributeValue::Number(*n), |v| v.as_u64());
 codec!(Plain: bool, |on| AttributeValue::Flag(*on), |v| v.as_flag());
 codec!(Plain: String, |text| AttributeValue::text(text), |v| v.as_str().map(str::to_owned));
+codec!(Plain: Vec<String>, |items| AttributeValue::List(items.clone()), |v| v.as_list().map(Vec::from));
 codec!(Plain: Priority, |p| AttributeValue::Number(p.get().into()), |v| Priority::new(v.as_u64()?.try_into().ok()?));
 codec!(Plain: Option<QueueName>, |name| blank_or(name.as_ref()), |v| optional_name(v));
 codec!(Plain: Option<QueueManagerName>, |name| blank_or(name.as_ref()), |v| optional_name(v));
@@ -145,6 +141,16 @@ pub(crate) trait Words: Copy + PartialEq + 'static {
     }
 }
 
+/// Whether something is allowed. `ENABLED`, `DISABLED`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub enum Enabled {
+    /// `ENABLED`.
+    #[default]
+    Yes,
+    /// `DISABLED`.
+    No,
+}
+
 /// `YES` or `NO`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum YesNo {
@@ -160,6 +166,9 @@ macro_rules! words {
         $crate::table::words!($type: $($word = $variant),+);
 
         impl $type {
+            /// Every value.
+            pub const ALL: [Self; [$($word),+].len()] = [$(Self::$variant),+];
+
             #[doc = concat!("The value of `", $keyword, "`.")]
             #[must_use]
             pub fn type_word(self) -> &'static str {
@@ -192,22 +201,7 @@ pub(crate) use words;
 
 words!(YesNo: "YES" = Yes, "NO" = No);
 words!(Enabled: "ENABLED" = Yes, "DISABLED" = No);
-words!(Usage: "NORMAL" = Normal, "XMITQ" = Transmission, "BACKOUT" = Backout, "DLQ" = DeadLetter, "EXPIRY" = Expiry, "POISON" = Poison);
-words!(DeliverySequence: "PRIORITY" = Priority, "FIFO" = Fifo);
-words!(DefinitionType: "PREDEFINED" = Predefined, "PERMDYN" = PermanentDynamic, "TEMPDYN" = TemporaryDynamic);
-words!(DefaultInputUse: "SHARED" = Shared, "EXCL" = Exclusive);
-words!(NonPersistentClass: "NORMAL" = Normal, "HIGH" = High);
-words!(PropertyControl: "COMPAT" = Compatibility, "NONE" = None, "ALL" = All, "FORCE" = Force, "V6COMPAT" = Version6);
-words!(TriggerType: "FIRST" = First, "EVERY" = Every, "DEPTH" = Depth, "NONE" = None);
-words!(ServiceIntervalEvent: "HIGH" = High, "OK" = Ok, "NONE" = None);
 words!(Persistence: "NO" = NonPersistent, "YES" = Persistent);
-words!(MessageSpeed: "FAST" = Fast, "NORMAL" = Normal);
-words!(TargetType: "QUEUE" = Queue, "TOPIC" = Topic);
-words!(PutAuthority: "DEF" = Default, "CTX" = Context);
-words!(MessageCompression: "NONE" = None, "RLE" = RunLength, "ZLIBFAST" = ZlibFast, "ZLIBHIGH" = ZlibHigh, "LZ4FAST" = Lz4Fast, "LZ4HIGH" = Lz4High, "ZSTD" = Zstd, "ANY" = Any);
-words!(UseDlq: "YES" = Yes, "NO" = No);
-words!(SslClientAuthentication: "REQUIRED" = Required, "OPTIONAL" = Optional);
-
 /// `YYYY-MM-DD` in UTC, the form of `ALTDATE`.
 #[must_use]
 pub fn mqsc_date(t: Timestamp) -> String {

@@ -3,7 +3,7 @@
 use ferrymq_types::{ATTRIBUTE_MAX, DESCRIPTION_LENGTH_MAX, MESSAGE_LENGTH_MAX, PRIORITY_MAX};
 
 use super::Words;
-use crate::AttributeForm;
+use crate::attribute::{AttributeForm, WordNumbers};
 
 pub(crate) const ON_OFF: AttributeForm = AttributeForm::Words(&["DISABLED", "ENABLED"]);
 pub(crate) const YES_NO: AttributeForm = AttributeForm::Words(&["NO", "YES"]);
@@ -15,6 +15,9 @@ pub(crate) const MESSAGE_LENGTH: AttributeForm = number(0, MESSAGE_LENGTH_MAX as
 pub(crate) const DESCRIPTION: AttributeForm = text(DESCRIPTION_LENGTH_MAX);
 /// The form of read-only attributes.
 pub(crate) const SHOWN: AttributeForm = text(48);
+
+/// How programs know whether an event is reported.
+pub(crate) const EVENT_NUMBERS: WordNumbers = &[("DISABLED", 0), ("ENABLED", 1)];
 
 pub(super) const NO_LIMIT: &str = "NOLIMIT";
 

@@ -3,19 +3,13 @@
 /// Defines the table `ROWS` and the module `keys`. A row is `KEYWORD: kinds, form => storage(..).option(..);`.
 /// A table for a single kind names it once, in the heading.
 macro_rules! attributes {
-    ($object:ty, $kinds:expr; $($keyword:ident: $form:expr => $storage:ident $arguments:tt $(.$option:ident($value:expr))*;)+) => {
-        $crate::table::attributes! { $object; $($keyword: $kinds, $form => $storage $arguments $(.$option($value))*;)+ }
+    ($object:ty, $kinds:expr; $($keyword:ident: $form:expr => $storage:ident $arguments:tt $(.$option:ident $values:tt)*;)+) => {
+        $crate::table::attributes! { $object; $($keyword: $kinds, $form => $storage $arguments $(.$option $values)*;)+ }
     };
-    ($object:ty; $($keyword:ident: $kinds:expr, $form:expr => $storage:ident $arguments:tt $(.$option:ident($value:expr))*;)+) => {
+    ($object:ty; $($keyword:ident: $kinds:expr, $form:expr => $storage:ident $arguments:tt $(.$option:ident $values:tt)*;)+) => {
         pub(super) static ROWS: &[$crate::table::Row<$object>] = &[$({
-            let spec = $crate::AttributeSpec {
-                keyword: stringify!($keyword),
-                synonyms: &[],
-                form: $form,
-                kinds: $kinds,
-                settable: true,
-            };
-            $crate::table::row!($object, spec, $storage $arguments)$(.$option($value))*
+            let spec = $crate::AttributeSpec::new(stringify!($keyword), $form, $kinds);
+            $crate::table::row!($object, spec, $storage $arguments)$(.$option $values)*
         }),+];
 
         pub(crate) mod keys {

@@ -9,6 +9,9 @@
 //! | `ignored(default, REASON)` | no, and `config check` reports it | it has no key; stored like `sparse` |
 //! | `computed(get)` | read-only | it is derived for `DISPLAY` |
 //!
+//! `.inquiry(name, numbers)` names the attribute for `Inquire` and `Set`, and `.label(section, text)` places it in the console's form.
+//! `.since(version)` refuses it until the cluster has enabled that command version.
+//!
 //! The compiler checks the declared effect: using the key of an `ignored` attribute is an error, and a `sparse` attribute that nothing
 //! reads is dead code. To implement an ignored attribute, make it `sparse`; stored definitions stay valid. Never change a stored default.
 
@@ -18,19 +21,20 @@ mod macros;
 pub(crate) mod reasons;
 mod row;
 pub(crate) mod stored;
+pub(crate) mod uniform;
 
 use ferrymq_types::{AttributeValue, QueueName};
 
+use crate::attribute::{
+    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
+};
+use crate::kind::ObjectKind;
+
+pub use codec::{Enabled, mqsc_date, mqsc_time};
 pub(crate) use codec::{Words, words};
-pub use codec::{mqsc_date, mqsc_time};
 pub(crate) use macros::{attributes, key, part, row};
 pub use reasons::NoEffect;
 pub(crate) use row::{Declaration, Key, Part, Row};
-
-use crate::queue_names::store_names;
-use crate::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes, ObjectKind,
-};
 
 /// A definition with an attribute table.
 pub(crate) trait Tabled: Sized + 'static {
@@ -39,11 +43,6 @@ pub(crate) trait Tabled: Sized + 'static {
 
     /// The table that covers `kind`, in display order. It may have rows of other kinds too.
     fn rows(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>>;
-
-    /// The table that covers this definition.
-    fn own_rows(&self) -> impl Iterator<Item = &'static Row<Self>> {
-        Self::rows(self.object_kind())
-    }
 
     /// Its kind; `None` for the queue manager itself.
     fn object_kind(&self) -> Option<ObjectKind>;
@@ -64,7 +63,7 @@ pub(crate) trait Tabled: Sized + 'static {
 
     /// Sets one attribute.
     fn set(&mut self, keyword: &str, value: &AttributeValue) -> Result<(), AttributeError> {
-        find_row(|| self.own_rows(), self.object_kind(), keyword)
+        find_row::<Self>(self.object_kind(), keyword)
             .and_then(|row| {
                 let is_queue = row.declaration.spec.form == AttributeForm::QueueName;
                 match value.as_str().filter(|_| is_queue).map(QueueName::new) {
@@ -87,8 +86,7 @@ pub(crate) trait Tabled: Sized + 'static {
         &self,
         select: impl Fn(&Declaration) -> bool,
     ) -> impl Iterator<Item = (&'static str, AttributeValue)> {
-        self.own_rows()
-            .filter(|row| row.declaration.applies_to(self.object_kind()))
+        rows_of::<Self>(self.object_kind())
             .filter(move |row| select(&row.declaration) && self.has(&row.declaration))
             .filter_map(|row| Some((row.declaration.spec.keyword, row.get(self)?)))
     }
@@ -112,12 +110,10 @@ pub(crate) trait Tabled: Sized + 'static {
     ) -> Attributes {
         let fields = self.values(|row| row.spec.settable && row.default.is_none());
         let kept = self.kept().into_iter().flat_map(Attributes::iter);
-        let mut all = (fixed.into_iter().chain(fields))
+        (fixed.into_iter().chain(fields))
             .map(|(k, v)| (k.to_owned(), v))
             .chain(kept.map(|(k, v)| (k.to_owned(), v.clone())))
-            .collect();
-        store_names(self.object_kind(), &mut all);
-        all
+            .collect()
     }
 
     /// Sets the attributes of a snapshot, except its `fixed` parts.
@@ -136,12 +132,11 @@ fn rows_of<T: Tabled>(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static
     T::rows(kind).filter(move |row| row.declaration.applies_to(kind))
 }
 
-fn find_row<T: Tabled, R: Iterator<Item = &'static Row<T>>>(
-    rows: impl Fn() -> R,
+fn find_row<T: Tabled>(
     kind: Option<ObjectKind>,
     word: &str,
 ) -> Result<&'static Row<T>, AttributeProblem> {
-    let named = || rows().filter(|row| row.declaration.spec.is(word));
+    let named = || T::rows(kind).filter(|row| row.declaration.spec.is(word));
     named()
         .find(|row| row.declaration.applies_to(kind))
         .ok_or_else(|| {
@@ -160,7 +155,7 @@ pub(crate) fn find<T: Tabled>(
     kind: Option<ObjectKind>,
     word: &str,
 ) -> Result<&'static Declaration, AttributeProblem> {
-    Ok(&find_row(|| T::rows(kind), kind, word)?.declaration)
+    Ok(&find_row::<T>(kind, word)?.declaration)
 }
 
 /// The public part of [`find`].
@@ -172,12 +167,10 @@ pub(crate) fn find_spec<T: Tabled>(
 }
 
 /// The attributes of a definition of `kind`, alphabetically.
-pub(crate) fn specs<T: Tabled>(
-    kind: Option<ObjectKind>,
-) -> impl Iterator<Item = &'static AttributeSpec> {
+pub(crate) fn specs<T: Tabled>(kind: Option<ObjectKind>) -> Vec<&'static AttributeSpec> {
     let mut all: Vec<_> = rows_of::<T>(kind)
         .map(|row| &row.declaration.spec)
         .collect();
     all.sort_by_key(|spec| spec.keyword);
-    all.into_iter()
+    all
 }

@@ -1,10 +1,12 @@
 //! One row of an attribute table.
 
+use ferrymq_types::AttributeValue;
+
 use super::{NoEffect, Tabled};
-use crate::attribute::shorten;
-use crate::{
-    AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes, Command, ObjectKind,
+use crate::attribute::{
+    AttributeForm, AttributeProblem, AttributeSpec, Attributes, WordNumbers, shorten,
 };
+use crate::kind::ObjectKind;
 
 /// The facts about an attribute that do not depend on the definition's Rust type.
 pub(crate) struct Declaration {
@@ -13,7 +15,7 @@ pub(crate) struct Declaration {
     pub(crate) default: Option<&'static str>,
     /// The types that have it, if the kind has types; empty for all.
     pub(crate) types: &'static [&'static str],
-    /// The first command version that knows it.
+    /// The first command version that knows it. Rows leave out those before 13, with which no queue manager runs.
     pub(crate) since: u32,
     no_effect: Option<NoEffect>,
 }
@@ -84,7 +86,7 @@ impl<T: Tabled> Row<T> {
     }
 
     pub(crate) const fn sparse(spec: AttributeSpec, default: &'static str) -> Self {
-        let mut row = Self::new(spec, Storage::ByKeyword).since(Command::VERSION_OF_KEPT);
+        let mut row = Self::new(spec, Storage::ByKeyword);
         row.declaration.default = Some(default);
         row
     }
@@ -110,6 +112,16 @@ impl<T: Tabled> Row<T> {
 
     pub(crate) const fn only_for(mut self, types: &'static [&'static str]) -> Self {
         self.declaration.types = types;
+        self
+    }
+
+    pub(crate) const fn inquiry(mut self, name: &'static str, numbers: WordNumbers) -> Self {
+        self.declaration.spec.inquiry = Some((name, numbers));
+        self
+    }
+
+    pub(crate) const fn label(mut self, section: &'static str, text: &'static str) -> Self {
+        self.declaration.spec.label = Some((section, text));
         self
     }
 

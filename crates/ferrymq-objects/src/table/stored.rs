@@ -2,9 +2,9 @@
 
 use core::str::FromStr;
 
-use ferrymq_types::Timestamp;
+use ferrymq_types::{AttributeValue, Timestamp};
 
-use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes};
+use crate::attribute::{AttributeError, AttributeProblem, Attributes};
 
 pub(crate) const QUEUE: &str = "QUEUE";
 pub(crate) const CHANNEL: &str = "CHANNEL";
@@ -26,10 +26,6 @@ pub(crate) const REDIRECTED: &str = "REDIRECTED";
 pub(crate) const QMNAME: &str = "QMNAME";
 /// The bytes of the queue manager's id, as hexadecimal digits.
 pub(crate) const QMIDBYTES: &str = "QMIDBYTES";
-
-pub(crate) const KEYS: [&str; 9] = [
-    QUEUE, CHANNEL, TYPE, ID, CREATED, ALTERED, REDIRECTED, QMNAME, QMIDBYTES,
-];
 
 pub(crate) fn required<'a, T>(
     attributes: &'a Attributes,

@@ -251,7 +251,7 @@ fn tables_are_in_alphabetical_order_and_name_nothing_twice() {
         assert_eq!(keywords, sorted);
     };
     // A local queue shows its type, a model is given one: the keyword is there for both.
-    let mut any: Vec<&str> = specs::<Queue>(None).map(|s| s.keyword).collect();
+    let mut any: Vec<&str> = specs::<Queue>(None).iter().map(|s| s.keyword).collect();
     any.dedup();
     check(any);
     check(queue_manager_attributes().map(|s| s.keyword).collect());
@@ -276,6 +276,8 @@ fn defaults_are_those_of_ibm_mq() {
             .into_iter()
             .filter(|(k, _)| !["ALTDATE", "ALTTIME", "CRDATE", "CRTIME"].contains(k))
             .filter(|(k, _)| kind.no_effect(k, None).is_none())
+            // Later attributes state their defaults in their rows.
+            .filter(|(k, v)| !ObjectKind::is_default_newer_than(Some(kind), k, v, 13))
             .map(|(k, v)| match v {
                 AttributeValue::Number(n) => format!("{k}({n})"),
                 AttributeValue::Text(t) | AttributeValue::Word(t) => format!("{k}({t})"),

@@ -8,8 +8,8 @@ use crate::ObjectKind::{
     RemoteQueue, SenderChannel,
 };
 use crate::{
-    Action, AttributeValue, Attributes, Binding, Command, CommandError, KeptKind, ObjectKind,
-    QueueManager, Resolution, Target,
+    Action, AttributeValue, Binding, CommandError, KeptKind, ObjectKind, QueueManager, Resolution,
+    Target,
 };
 
 /// QM1 to QM3 are in cluster C, QM3 in D too, and QM4 in none.
@@ -292,7 +292,7 @@ fn who_is_suspended_is_known_to_the_others() {
         let names = clusters.iter().map(|c| (*c).to_owned()).collect();
         let attributes = attributes(&[(keyword, AttributeValue::List(names))]);
         let action = Action::AlterQueueManager { attributes };
-        assert_eq!(action.version(), Command::VERSION_OF_CLUSTERS);
+
         b.at("QM3", action).unwrap();
         let known = qm1(&b);
         let mut members = known.clusters.members.iter();
@@ -349,20 +349,6 @@ fn who_leaves_a_cluster_names_it_no_more() {
     let through = [("CONNAME", text("host")), ("CLUSNL", text("NL"))];
     at(&mut b, "QM3", ClusterReceiverChannel, "NL.QM3", &through);
     assert_eq!(leaving(&b, "QM3", false), Err("NL".to_owned()));
-}
-
-#[test]
-fn commands_say_the_lowest_version_that_knows_clusters() {
-    let version = |kind, pairs: &[(&str, AttributeValue)]| define(kind, "X", pairs).version();
-    assert_eq!(version(LocalQueue, &[]), 1);
-    // It was kept before it had an effect.
-    assert_eq!(version(LocalQueue, &[("CLUSTER", text("C"))]), 2);
-    let clusters = Command::VERSION_OF_CLUSTERS;
-    assert_eq!(version(ClusterReceiverChannel, &[]), clusters);
-    let old = Action::AlterQueueManager {
-        attributes: Attributes::new(),
-    };
-    assert_eq!(old.version(), 1);
 }
 
 #[test]

@@ -457,7 +457,11 @@ fn the_same_commands_give_the_same_definitions() {
 #[test]
 fn every_remembered_answer_comes_back_from_its_words() {
     let object = |f: fn(ObjectKind, String, ObjectId) -> Applied| {
-        ObjectKind::ALL.map(|k| f(k, "A.NAME".into(), ObjectId::new(u64::MAX)))
+        // An AMQP channel comes back as the server connection that it is stored as.
+        let kinds = ObjectKind::ALL
+            .into_iter()
+            .filter(|k| *k != ObjectKind::AmqpChannel);
+        kinds.map(move |k| f(k, "A.NAME".into(), ObjectId::new(u64::MAX)))
     };
     let attribute = |problem| {
         CommandError::Attribute(AttributeError {
@@ -508,6 +512,10 @@ fn every_remembered_answer_comes_back_from_its_words() {
         },
         CommandError::Name {
             name: name(),
+            why: "w".into(),
+        },
+        CommandError::Uniform {
+            cluster: name(),
             why: "w".into(),
         },
         attribute(AttributeProblem::Unknown),

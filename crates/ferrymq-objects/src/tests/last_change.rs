@@ -169,7 +169,7 @@ fn what_is_gone_has_no_last_change() {
 fn inv_r7_a_command_that_some_node_may_not_understand_is_refused_until_the_log_says_that_all_do() {
     let mut b = Bench::new();
     let refused = b.by("ann", 1, define(false)).unwrap_err();
-    assert_eq!(refused, CommandError::NotYet { version: 7 });
+    assert_eq!(refused, CommandError::NotYet { version: 13 });
     assert_eq!(refused.reason().get(), 9015);
     assert!(b.qm1().changes.is_empty());
     // What every release understands goes on meanwhile, and nodes of both note the same.

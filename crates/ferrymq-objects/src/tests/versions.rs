@@ -1,16 +1,14 @@
 //! Versions of commands: nodes of two releases make the same of one log.
 
-use ferrymq_types::{ObjectId, QueueManagerId, QueueManagerName, QueueName, Timestamp};
+use ferrymq_types::{
+    ChannelName, ObjectId, QueueManagerId, QueueManagerName, QueueName, Timestamp,
+};
 
 use super::{Bench, attributes, define, number, text, word};
 use crate::{
-    Action, AttributeValue, ChannelRuleType, Command, CommandError, Definitions, DeleteKind,
-    KeptKind, KeptName, ObjectKind, RuleChange, STATISTICS_QUEUE,
+    Action, Channel, Command, CommandError, Definitions, DeleteKind, KeptKind, KeptName,
+    ObjectKind, STATISTICS_QUEUE,
 };
-
-const AUTHINFO: ObjectKind = ObjectKind::Kept(KeptKind::AuthenticationInformation);
-const NAMELIST: ObjectKind = ObjectKind::Kept(KeptKind::NameList);
-const CLIENT: ObjectKind = ObjectKind::Kept(KeptKind::ClientConnection);
 
 #[test]
 fn a_command_of_the_first_version_makes_what_it_always_made() {
@@ -31,82 +29,36 @@ fn a_command_of_the_first_version_makes_what_it_always_made() {
 }
 
 #[test]
-fn a_command_has_the_lowest_version_that_understands_it() {
-    let define = |kind, pairs: &[(&str, AttributeValue)]| define(kind, "X", pairs).version();
-    let local = ObjectKind::LocalQueue;
-    assert_eq!(define(local, &[("MAXDEPTH", number(1))]), 1);
-    assert_eq!(define(local, &[("CLUSTER", text(""))]), 2);
-    assert_eq!(define(NAMELIST, &[]), 2);
-    assert_eq!(define(ObjectKind::ServerChannel, &[]), 4);
-    // It had no effect once: a node of that time keeps it, but for what is new.
-    let compressed = |by: &str| {
-        let value = AttributeValue::Word(by.to_owned());
-        define(ObjectKind::ReceiverChannel, &[("COMPMSG", value)])
-    };
-    assert_eq!((compressed("RLE,ANY"), compressed("ZLIBFAST,ZSTD")), (2, 6));
-    let alter = |keyword, value| Action::AlterQueueManager {
-        attributes: attributes(&[(keyword, value)]),
-    };
-    assert_eq!(alter("DESCR", text("")).version(), 1);
-    assert_eq!(alter("CCSID", number(819)).version(), 2);
-    let delete = |kind| Action::Delete {
-        kind: DeleteKind::Kind(kind),
-        name: "X".into(),
-    };
-    assert_eq!(delete(local).version(), 1);
-    assert_eq!(delete(AUTHINFO).version(), 2);
+fn a_command_waits_for_the_version_of_its_newest_attribute() {
+    let policy = |pairs: &[_]| define(ObjectKind::Redelivery, "A.>", pairs);
+    let mut b = Bench::new();
+    b.definitions.raise_version(Command::VERSION_MIN);
+    let refused = b.apply(policy(&[("BOEXEMPT", word("YES"))]));
+    assert_eq!(refused, Err(CommandError::NotYet { version: 14 }));
+    b.must(policy(&[("MAXFAIL", number(3))]));
 }
 
 #[test]
-fn what_came_after_the_switch_in_the_log_needs_it() {
-    let version = |kind, pairs: &[(&str, AttributeValue)]| define(kind, "X", pairs).version();
-    let newest = Command::VERSION_OF_DUMPS;
-    assert_eq!(version(CLIENT, &[]), newest);
-    for kind in [ObjectKind::LocalQueue, ObjectKind::RemoteQueue] {
-        assert_eq!(version(kind, &[("OTELTRAC", word("ON"))]), newest);
-    }
-    let usage = |of| version(ObjectKind::ModelQueue, &[("USAGE", word(of))]);
-    assert_eq!((usage("NORMAL"), usage("XMITQ")), (1, newest));
-    for keyword in ["ACTVCONO", "ACTVTRC", "OTELPCTL", "OTELTRAC"] {
-        let attributes = attributes(&[(keyword, word("X"))]);
-        assert_eq!(Action::AlterQueueManager { attributes }.version(), newest);
-    }
-    assert_eq!(custom("c").version(), newest);
-    let delete = Action::Delete {
-        kind: DeleteKind::Kind(CLIENT),
-        name: "X".into(),
-    };
-    assert_eq!(delete.version(), newest);
+fn an_amqp_channel_is_stored_as_a_marked_server_connection() {
     let mut b = Bench::new();
-    let refused = b.apply(define(CLIENT, "X", &[])).unwrap_err();
-    assert_eq!(refused, CommandError::NotYet { version: newest });
-}
-
-fn custom(value: &str) -> Action {
-    Action::SetChannelRule {
-        profile: "X".into(),
-        rule_type: ChannelRuleType::BlockUser,
-        attributes: attributes(&[("CUSTOM", text(value))]),
-        change: RuleChange::Add,
-    }
+    let applied = b.must(define(ObjectKind::AmqpChannel, "A", &[("PORT", number(1))]));
+    let channel = &b.qm1().channels[&ChannelName::new("A").unwrap()];
+    let stored = channel.to_attributes();
+    assert_eq!(stored.get("TYPE"), Some(&word("SVRCONN")));
+    assert_eq!(stored.get("CHLTYPE"), Some(&word("AMQP")));
+    assert_eq!(Channel::from_attributes(&stored).as_ref(), Ok(channel));
+    let remembered = b.definitions.remembered.back().unwrap();
+    assert_eq!(remembered.outcome, Ok(applied));
+    assert_eq!(remembered.outcome_words()[1], "SVRCONN");
 }
 
 #[test]
 fn a_new_attribute_that_says_its_default_keeps_nobody_waiting() {
-    let pairs = |trace| [("OTELTRAC", word(trace)), ("CLUSTER", text(""))];
-    let suited = |trace, version| {
-        let action = define(ObjectKind::LocalQueue, "X", &pairs(trace)).suited_to(version);
-        (action.version(), action)
-    };
-    let without = define(ObjectKind::LocalQueue, "X", &[("CLUSTER", text(""))]);
-    assert_eq!(suited("QMGR", 6), (2, without));
-    assert_eq!(suited("ON", 6).0, Command::VERSION_OF_DUMPS);
-    assert_eq!(
-        suited("QMGR", Command::VERSION).0,
-        Command::VERSION_OF_DUMPS
-    );
-    assert_eq!(custom("").suited_to(6).version(), 1);
-    assert_eq!(custom("c").suited_to(6), custom("c"));
+    let queue = |pairs: &[_]| define(ObjectKind::LocalQueue, "X", pairs);
+    let ordered = |key| queue(&[("ORDERKEY", text(key))]);
+    assert_eq!(ordered("").suited_to(12), queue(&[]));
+    assert_eq!(ordered("k").suited_to(12), ordered("k"));
+    assert_eq!(ordered("").suited_to(13), ordered(""));
 }
 
 #[test]
@@ -120,7 +72,7 @@ fn queue_managers_get_what_is_new_when_every_node_knows_it() {
         kind: DeleteKind::Kind(ObjectKind::Process),
         name: "SYSTEM.DEFAULT.PROCESS".into(),
     });
-    let added = b.definitions.raise_version(Command::VERSION_OF_STATISTICS);
+    let added = b.definitions.raise_version(8);
     let added: Vec<String> = added.iter().map(|(qm, a)| format!("{qm} {a:?}")).collect();
     assert_eq!(added.len(), 3, "{added:?}");
     // For each of the two: 51 default objects of IBM MQ, and two subscription models.
@@ -231,8 +183,7 @@ fn alter_creates_the_retained_queue_once_every_node_does_so() {
         b.apply(alter(7)),
         Err(CommandError::NotFound { .. })
     ));
-    b.definitions
-        .raise_version(Command::VERSION_OF_RETAINED_QUEUE);
+    b.definitions.raise_version(10);
     let id = b.definitions.next_object_id;
     b.apply(alter(u64::MAX)).unwrap_err();
     b.must(alter(7));

@@ -1,10 +1,12 @@
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AccountingToken, ApplicationType, CorrelationId, Death, FailureRecord, JobFilter, JobOrder,
-    JobProgress, JobState, MessageDescriptor, MessageId, MessageType, MoveExpiry, PastDeaths,
-    Persistence, Priority, Properties, Property, PropertyValue, QueueManagerId, Rejection, Removal,
-    ReportOptions, Sent, UnitOfWorkId,
+    AccountReason, AccountingToken, ApplicationType, BatchInDoubt, ChannelName, CorrelationId,
+    Death, DeathDetails, FailureRecord, Foreign, Intervention, JobFilter, JobOrder, JobProgress,
+    JobState, MessageDescriptor, MessageId, MessageRow, MessageType, MoveExpiry, PastDeaths,
+    Persistence, Priority, Properties, Property, PropertyValue, PurgeMark, QueueManagerId,
+    QueueManagerName, QueueName, ReasonCode, Refusal, Rejection, Removal, ReportOptions, Sent,
+    Subscriber, Timestamp, UndoState, UnitOfWorkId, UnitOfWorkOutcome,
 };
 
 use super::*;
@@ -82,10 +84,11 @@ fn message_row() -> MessageRow {
                         cycles: 1,
                         ..FailureRecord::default()
                     },
+                    undo: None,
                 })),
+                details: DeathDetails::default(),
                 intervention: Some(Box::new({
-                    let mut done =
-                        ferrymq_types::Intervention::new(Timestamp::from_millis(5), Some(6));
+                    let mut done = Intervention::new(Timestamp::from_millis(5), Some(6));
                     (done.replaced, done.restored) = (Some("-a\n+b".to_owned()), true);
                     done
                 })),
@@ -103,32 +106,131 @@ fn message_row() -> MessageRow {
 }
 
 #[test]
-fn undo_state_and_a_refusal_return_as_stored() {
-    let mut state = Box::<ferrymq_types::UndoState>::default();
-    state.queue_manager = QueueManagerId::new([1; 16]);
-    (state.epoch, state.sequence, state.backout_count) = (2, Sequence::new(3), 4);
-    state.due = Some(Timestamp::from_millis(5));
-    state.failure = Some(Box::new(Rejection {
-        reason: ReasonCode::Q_FULL,
-        cause: "db down".into(),
-        consumer: "billing".into(),
-        is_accounted: true,
-    }));
-    (state.is_held, state.is_death_derived) = (true, true);
-    (state.header, state.format) = (Bytes::from_static(b"\xff\0"), "MQDEAD".into());
-    (state.encoding, state.coded_character_set_id) = (6, 7);
-    (state.channel_hops, state.has_put_queue_manager) = (8, true);
+fn undo_state_and_details_are_stored_in_an_intervention() {
     let mut row = message_row();
     let record = row.descriptor.failure.as_mut().unwrap();
-    let done = record.intervention.as_mut().unwrap();
-    let channel = ChannelName::new("TO.QM1").unwrap();
-    let refusal = ferrymq_types::Refusal::new(channel, "partner".into());
-    done.refusal.insert(refusal).is_returning_report = true;
-    done.undo = Some(state);
-    done.transmission_queue = Some(QueueName::new("BANK").unwrap());
+    record.sent.as_mut().unwrap().undo = Some(Box::new(undo_state()));
+    record.details = DeathDetails {
+        refusal: Some(Refusal {
+            channel: ChannelName::new("TO.QM1").unwrap(),
+            user: "partner".into(),
+            is_returning_report: true,
+        }),
+        transmission_queue: Some(QueueName::new("BANK").unwrap()),
+        subscriber: Some(Subscriber::new("prices".into(), "billing".into(), true)),
+        foreign: Some(Foreign::new(false)),
+        original_expiry: Some(Timestamp::from_millis(8)),
+        undelivered: Some(Box::default()),
+    };
+    for has_intervention in [true, false] {
+        let record = row.descriptor.failure.as_mut().unwrap();
+        record.intervention.take_if(|_| !has_intervention);
+        let bytes = row.to_stored();
+        assert_eq!(MessageRow::from_stored(&bytes).as_ref(), Ok(&row));
 
-    let stored = row.to_stored();
-    assert_eq!(MessageRow::from_stored(&stored), Ok(row));
+        let stored = pb::MessageRow::decode(&*bytes).unwrap().failure.unwrap();
+        let done = stored.intervention.unwrap();
+        assert_eq!(
+            (done.foreign_is_returnable, done.original_expiry),
+            (Some(false), Some(8))
+        );
+        assert_eq!(done.time > 0, has_intervention);
+        let before = stored.sent.unwrap().before.unwrap();
+        assert_eq!(before.intervention.unwrap().undo.unwrap().sequence, 7);
+    }
+}
+
+/// That of a held message.
+fn undo_state() -> UndoState {
+    UndoState {
+        queue_manager: QueueManagerId::new([b'Q'; 16]),
+        epoch: 2,
+        sequence: Sequence::new(7),
+        backout_count: 3,
+        due: Some(Timestamp::from_millis(1_000)),
+        failure: Some(Box::new(Rejection {
+            reason: ReasonCode::Q_FULL,
+            cause: "full".into(),
+            consumer: "app".into(),
+            is_accounted: true,
+        })),
+        is_held: true,
+        header: Bytes::from_static(b"DLH"),
+        format: "MQSTR".into(),
+        encoding: 546,
+        coded_character_set_id: 1208,
+        channel_hops: 1,
+        has_put_queue_manager: true,
+    }
+}
+
+/// [`undo_state`] as release 0.2.0 stored it.
+const PACKED_UNDO_STATE: &str = concat!(
+    "\x01QQQQQQQQQQQQQQQQ",                 // version, queue manager id
+    "\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x07", // epoch, sequence
+    "\0\0\0\x03\0\0\0\0\0\0\x03\u{e8}",     // backout count, due time
+    "\x01\0\0\0\0\x03DLH\0\0\0\x05MQSTR",   // held, death not derived, header, format
+    "\0\0\x02\x22\0\0\x04\u{b8}\0\0\0\x01", // encoding, character set, hops
+    "\x01\x01\0\0\x08\x05",                 // has a put queue manager, has a failure, reason
+    "\0\0\0\x04full\0\0\0\x03app",          // cause, consumer
+);
+
+fn stored_sent(job: u32, before: pb::FailureRecord) -> Box<pb::Sent> {
+    Box::new(pb::Sent {
+        job,
+        from: "DLQ".into(),
+        expires_at: None,
+        before: Some(Box::new(before)),
+    })
+}
+
+#[test]
+fn an_undo_state_is_taken_out_of_its_envelope() {
+    let mut envelope = pb::FailureRecord::default();
+    envelope.intervention.get_or_insert_default().operation = Some(9);
+    envelope.removed.get_or_insert_default().by = PACKED_UNDO_STATE.to_owned();
+    let mut before = pb::FailureRecord::default();
+    before.intervention.get_or_insert_default().moved = Some(stored_sent(u32::MAX, envelope));
+
+    let sent = Sent::load(stored_sent(0, before), "sent").unwrap();
+    assert_eq!(sent.undo.as_deref(), Some(&undo_state()));
+    let earlier = Intervention::new(Timestamp::ZERO, Some(9));
+    assert_eq!(sent.before.intervention.as_deref(), Some(&earlier));
+}
+
+#[test]
+fn a_death_that_was_derived_from_the_header_is_dropped() {
+    for is_derived in [false, true] {
+        let mut before: pb::FailureRecord = message_row().descriptor.failure.unwrap().store();
+        let done = before.intervention.get_or_insert_default();
+        done.undo.get_or_insert_default().is_death_derived = is_derived;
+        let sent = Sent::load(stored_sent(0, before), "sent").unwrap();
+        assert_eq!(sent.before.current.is_none(), is_derived);
+    }
+}
+
+#[test]
+fn the_mark_of_a_purge_is_stored_as_two_keywords() {
+    for definition in [
+        None,
+        Some(vec![("MAXDEPTH".into(), AttributeValue::Number(9))]),
+    ] {
+        let row = QueueRow {
+            definition,
+            purge: Some(Box::new(PurgeMark {
+                last: Sequence::new(7),
+                who: "alice".into(),
+            })),
+            ..QueueRow::from_stored(&[0x0a, 1, b'Q']).unwrap()
+        };
+        let bytes = row.to_stored();
+        let stored = pb::QueueRow::decode(&*bytes).unwrap().definition;
+        assert!(stored.ends_with(&[
+            attribute_to_stored("PURGETO", &AttributeValue::Number(7)),
+            attribute_to_stored("PURGEBY", &AttributeValue::text("alice")),
+        ]));
+        assert_eq!(QueueRow::from_stored(&bytes), Ok(row));
+    }
 }
 
 fn job() -> JobRow {
@@ -195,6 +297,7 @@ fn one_of_each() -> Vec<WriteSet> {
                         closed: true,
                         trigger_used: Some(Timestamp::from_millis(77)),
                         faulted: Some(Timestamp::from_millis(78)),
+                        purge: None,
                         definition: None,
                     },
                 },
@@ -327,38 +430,48 @@ fn sum(bytes: &[u8]) -> u64 {
 #[test]
 fn write_sets_come_back_as_they_were_and_name_their_bodies() {
     let sets = one_of_each();
-    let encoded = encode_write_sets(&sets, sum);
-    let (logged, _) = decode_logged_sets(&encoded.batch).unwrap();
-    let rows: Vec<_> = logged
-        .into_iter()
-        .flat_map(|(_, changes)| changes)
-        .filter_map(|change| match change {
-            LoggedChange::Message(_, _, row) => Some(row),
-            LoggedChange::Other(_, row) => row,
-        })
-        .collect();
-    assert_eq!(rows, encoded.rows);
-    let (mut decoded, bodies) = decode_write_sets(&encoded.batch).unwrap();
-    let named: Vec<NamedBody> = encoded
-        .bodies
-        .iter()
-        .map(|body| NamedBody {
-            id: body.id,
-            length: u32::try_from(body.bytes.len()).unwrap(),
-            checksum: body.checksum,
-        })
-        .collect();
-    assert_eq!(bodies, named);
-    assert_eq!(bodies[2].checksum, sum(b"defg"));
-    // Their bytes are behind the batch.
-    let mut stored = encoded.bodies.into_iter();
-    for change in decoded.iter_mut().flat_map(|set| &mut set.changes) {
-        if let Change::SetBody { body, .. } = change {
-            assert!(body.is_empty());
-            *body = stored.next().unwrap().bytes;
+    let packed = pack_write_sets(sets.iter(), sum);
+    let (logged, bodies) = decode_logged_sets(&packed.batch).unwrap();
+    let named = bodies.iter().map(|it| (it.length as usize, it.checksum));
+    assert!(named.eq(bodies_of(&sets).map(|it| (it.len(), sum(it)))));
+    assert_eq!(
+        (&bodies, bodies[2].checksum),
+        (&packed.bodies, sum(b"defg"))
+    );
+
+    let (mut rows, mut behind) = (Vec::new(), bodies_of(&sets));
+    let mut complete = |change| match change {
+        LoggedChange::Message(queue, sequence, encoded) => {
+            let row = Box::new(MessageRow::from_stored(&encoded).unwrap());
+            rows.push(encoded);
+            Change::SetMessage {
+                queue,
+                sequence,
+                row,
+            }
         }
-    }
-    assert_eq!(decoded, sets);
+        LoggedChange::Other(Change::SetBody { id, body }, _) => {
+            assert!(body.is_empty());
+            let body = behind.next().unwrap().clone();
+            Change::SetBody { id, body }
+        }
+        LoggedChange::Other(change, encoded) => {
+            rows.extend(encoded);
+            change
+        }
+    };
+    let decoded = logged.into_iter().map(|(position, changes)| WriteSet {
+        position,
+        changes: changes.into_iter().map(&mut complete).collect(),
+    });
+    assert_eq!(Vec::from_iter(decoded), sets);
+    assert!(
+        packed
+            .rows
+            .into_iter()
+            .map(|row| packed.batch.slice(row))
+            .eq(rows)
+    );
 }
 
 /// Numbers of every width, with 0 among them.
@@ -433,7 +546,7 @@ fn a_packed_batch_is_what_protobuf_would_have_written() {
         assert!(packed.batch == expected.encode_to_vec(), "seed {start}");
         let found = packed.rows.into_iter().map(|row| packed.batch.slice(row));
         assert!(found.eq(rows), "seed {start}");
-        assert_eq!(decode_write_sets(&packed.batch).unwrap().1, packed.bodies);
+        assert_eq!(decode_logged_sets(&packed.batch).unwrap().1, packed.bodies);
     }
 }
 
@@ -516,6 +629,7 @@ fn the_row_of_a_queue_that_was_written_before_triggers_reads_as_one_whose_trigge
             closed: true,
             trigger_used: None,
             faulted: None,
+            purge: None,
             definition: None,
         })
     );
@@ -546,7 +660,7 @@ fn rows_of_channels_from_before_resets_had_numbers_are_read() {
         last_batch: Bytes::from_static(&[0; 16]),
         ..pb::SenderRow::default()
     };
-    let row = SenderRow::try_from(row).unwrap();
+    let row = SenderRow::load(row, "row").unwrap();
     assert_eq!((row.start, row.reset_to), (0, None));
     let row = pb::ReceiverRow {
         channel: "A.B".into(),
@@ -555,5 +669,5 @@ fn rows_of_channels_from_before_resets_had_numbers_are_read() {
         last_batch: Bytes::from_static(&[0; 16]),
         ..pb::ReceiverRow::default()
     };
-    assert_eq!(ReceiverRow::try_from(row).unwrap().reset_to, None);
+    assert_eq!(ReceiverRow::load(row, "row").unwrap().reset_to, None);
 }

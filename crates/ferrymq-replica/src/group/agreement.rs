@@ -4,9 +4,8 @@
 //! majority has confirmed the other.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
-use super::lock;
+use parking_lot::Mutex;
 
 /// Each with the index after the compared entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +22,7 @@ pub(super) struct Agreement(Mutex<BTreeMap<u64, Compared>>);
 impl Agreement {
     /// Records a comparison of the entries below `end`. Returns whether it shows a new difference.
     pub(super) fn record(&self, replica: u64, end: u64, is_equal: bool) -> bool {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         let compared = match all.get(&replica) {
             // Equal again only after a snapshot, which is past the difference.
             Some(Compared::Different(first)) if !is_equal || end < *first => return false,
@@ -35,11 +34,11 @@ impl Agreement {
     }
 
     pub(super) fn retain(&self, keeps: impl Fn(u64) -> bool) {
-        lock(&self.0).retain(|replica, _| keeps(*replica));
+        self.0.lock().retain(|replica, _| keeps(*replica));
     }
 
     pub(super) fn is_equal(&self, replica: u64) -> bool {
-        matches!(lock(&self.0).get(&replica), Some(Compared::Equal(_)))
+        matches!(self.0.lock().get(&replica), Some(Compared::Equal(_)))
     }
 
     pub(super) fn differs(&self, replica: u64) -> bool {
@@ -48,12 +47,12 @@ impl Agreement {
 
     /// Whether `replica` differs from this one within the entries below `confirmed_end`.
     pub(super) fn is_outvoted_by(&self, replica: u64, confirmed_end: u64) -> bool {
-        matches!(lock(&self.0).get(&replica), Some(Compared::Different(end)) if *end <= confirmed_end)
+        matches!(self.0.lock().get(&replica), Some(Compared::Different(end)) if *end <= confirmed_end)
     }
 
     /// The end of the entries that a majority of `voters` has applied as this replica did, given its own id and end.
     pub(super) fn confirmed_end(&self, (id, own_end): (u64, u64), voters: &BTreeSet<u64>) -> u64 {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         let end = |voter: &u64| match all.get(voter) {
             _ if *voter == id => own_end,
             Some(Compared::Equal(end)) => *end,

@@ -10,8 +10,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until};
 use tonic::Streaming;
 
-use ferrymq_metadata::consensus::Window;
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_raft::consensus::Window;
 
 use super::link::call;
 use super::network::Peer;
@@ -126,9 +126,8 @@ impl<'a> AppendStream<'a> {
                         if let Ok(Some(matched)) = &result {
                             self.rest.acknowledged(matched.index, self.peer.local.store.committed_end());
                         }
-                        if result.is_err() || self.window.acknowledge() {
-                            return Ok(Some(result));
-                        }
+                        self.window.acknowledge();
+                        return Ok(Some(result));
                     }
                     Ok(None) if input_ended && self.window.is_empty() => return Ok(None),
                     Ok(None) => return Err("the replica closed the stream".to_owned()),
@@ -172,7 +171,7 @@ impl<'a> AppendStream<'a> {
             .sent(last.map(|id| id.index), log_end, Instant::now());
         let message = append_to_proto(request);
         let bytes = message.entries.iter().map(|entry| entry.len()).sum();
-        self.window.push(last.or(request.prev_log_id), bytes);
+        self.window.push(bytes);
         let sent = self.requests.unbounded_send(message);
         sent.map_err(|_| "the replica closed the stream".to_owned())
     }

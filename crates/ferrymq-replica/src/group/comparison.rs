@@ -61,10 +61,8 @@ pub(super) async fn run(replica: &Replica) -> Infallible {
 fn followers(replica: &Replica) -> Followers {
     let status = replica.status();
     let members = status.members.iter().filter(|member| {
-        // Only a release that can be compared reports its copy.
         status.is_from_leader()
             && member.role == Role::Replica
-            && member.copy.is_some()
             && (member.in_sync
                 || (member.connected && replica.local().contacts.is_disputed(member.replica)))
     });
@@ -119,7 +117,7 @@ async fn pass(replica: &Replica, mut throughout: Followers) -> Result<Followers,
     }
     let nodes: Vec<String> = throughout
         .values()
-        .map(|node| replica.local().names.of(*node))
+        .map(|node| replica.local().links.name_of(*node))
         .collect();
     if !nodes.is_empty() {
         info!(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
-use ferrymq_metadata::consensus::Timing;
+use ferrymq_raft::consensus::Timing;
 
 use super::error::ReplicaError;
 
@@ -77,7 +77,10 @@ impl ReplicaConfig {
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             broadcast_submitted_on_append: Some(true),
-            backoff: "20ms 20ms 20ms".to_owned(),
+            // The pauses after failed calls to a follower. Equal ones keep the series from growing.
+            backoff: Some("100ms 100ms 100ms".to_owned()),
+            // They are short, so a handover waits for them too. The simulator uses that to interrupt one.
+            reset_backoff_on_transfer_leader: Some(false),
             ..self.timing().raft_config()
         }
         .validate()

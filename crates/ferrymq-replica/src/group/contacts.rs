@@ -1,11 +1,10 @@
 //! What a leader has learned from its calls to other replicas, beyond what openraft tracks.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
-use openraft::raft::StreamAppendError;
+use openraft::raft::AppendError;
+use parking_lot::Mutex;
 
-use super::lock;
 use super::wire::Appended;
 
 /// The write rate during a replica's third snapshot in a row, in bytes per second. It halves with each further one.
@@ -38,7 +37,7 @@ pub(super) struct Contacts(Mutex<BTreeMap<u64, Contact>>);
 
 impl Contacts {
     fn with<T>(&self, replica: u64, change: impl FnOnce(&mut Contact) -> T) -> T {
-        change(lock(&self.0).entry(replica).or_default())
+        change(self.0.lock().entry(replica).or_default())
     }
 
     /// Records a response. A replica that has lost acknowledged entries may also have lost its vote, so none of its responses
@@ -50,12 +49,14 @@ impl Contacts {
                     let matched = matched.map(|id| (term, id.index));
                     contact.acknowledged = contact.acknowledged.max(matched);
                 }
-                Err(StreamAppendError::Conflict(missing)) => {
+                Err(AppendError::Conflict {
+                    log_id: missing, ..
+                }) => {
                     contact.reverted |= contact
                         .acknowledged
                         .is_some_and(|(in_term, index)| in_term == term && index >= missing.index);
                 }
-                Err(StreamAppendError::HigherVote(_)) => return Ok(()),
+                Err(AppendError::HigherVote(_)) => return Ok(()),
             }
             if contact.reverted {
                 return Err(REVERTED.to_owned());
@@ -66,7 +67,7 @@ impl Contacts {
 
     /// The replicas whose responses no longer count.
     pub(super) fn rejected(&self) -> Vec<u64> {
-        let contacts = lock(&self.0);
+        let contacts = self.0.lock();
         let rejected = contacts
             .iter()
             .filter(|(_, contact)| contact.reverted || contact.diverged.is_some());
@@ -78,7 +79,7 @@ impl Contacts {
     }
 
     pub(super) fn diverged(&self) -> Vec<(u64, String)> {
-        let contacts = lock(&self.0);
+        let contacts = self.0.lock();
         let causes = contacts
             .iter()
             .map(|(replica, contact)| Some((*replica, contact.diverged.clone()?)));
@@ -86,7 +87,7 @@ impl Contacts {
     }
 
     pub(super) fn set_disputed(&self, replicas: &BTreeSet<u64>) {
-        for (replica, contact) in lock(&self.0).iter_mut() {
+        for (replica, contact) in self.0.lock().iter_mut() {
             contact.is_disputed = replicas.contains(replica);
         }
     }
@@ -125,7 +126,7 @@ impl Contacts {
 
     /// Stops slowing writes for the replicas that are no longer catching up.
     pub(super) fn retain_catch_up(&self, is_catching_up: impl Fn(u64) -> bool) {
-        for (replica, contact) in lock(&self.0).iter_mut() {
+        for (replica, contact) in self.0.lock().iter_mut() {
             if !is_catching_up(*replica) {
                 contact.snapshots = 0;
             }
@@ -134,7 +135,9 @@ impl Contacts {
 
     /// The limit on writes in bytes per second, if the log is purged faster than a replica installs snapshots.
     pub(super) fn write_rate_max(&self) -> Option<u64> {
-        let snapshots = lock(&self.0)
+        let snapshots = self
+            .0
+            .lock()
             .values()
             .map(|contact| contact.snapshots)
             .max()?;
@@ -150,7 +153,12 @@ mod tests {
 
     #[test]
     fn only_a_conflict_at_an_entry_acknowledged_in_the_same_term_is_a_reversion() {
-        let conflict = |index| Err(StreamAppendError::Conflict(LogId::new_term_index(1, index)));
+        let conflict = |index| {
+            Err(AppendError::Conflict {
+                log_id: LogId::new_term_index(1, index),
+                hint: None,
+            })
+        };
         let matched = Ok(Some(LogId::new_term_index(1, 10)));
         let contacts = Contacts::default();
         assert!(contacts.check(7, 1, &matched).is_ok());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::time::sleep_until;
 
-use ferrymq_metadata::consensus::{self, Elections, Participant};
+use ferrymq_raft::consensus::{self, Elections, Participant};
 
 use super::Raft;
 use super::beat::next_beat;

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use ferrymq_metadata::with_cause;
+use ferrymq_store::with_cause;
 
 use super::config::ELECTION_TIMEOUT_RANGE;
 

@@ -11,9 +11,10 @@ use ferrymq_types::{Epoch, Timestamp};
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::{EntryPayload, LogIdOptionExt as _};
 
+use crate::command::Command;
 use crate::platform::unix_seconds;
+use crate::storage::ReplicaStore;
 use crate::types::{Entry, LogId, Members, ReplicaNode, Vote};
-use crate::{Command, ReplicaStore};
 
 const TERM_BITS: u32 = 32;
 

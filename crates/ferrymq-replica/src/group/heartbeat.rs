@@ -1,16 +1,15 @@
 //! A follower's side of its leader's heartbeats.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::Status;
 
-use ferrymq_metadata::{consensus, raft};
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_raft::consensus;
 
 use super::elections::Member;
-use super::lock;
 use super::replica::Replica;
 use super::wire::{append_from_proto, invalid, log_ids, stopped};
 
@@ -20,11 +19,11 @@ pub(super) struct LastTime(Mutex<Option<Instant>>);
 
 impl LastTime {
     pub(super) fn set(&self, at: Instant) {
-        *lock(&self.0) = Some(at);
+        *self.0.lock() = Some(at);
     }
 
     pub(super) fn is_within(&self, time: Duration) -> bool {
-        lock(&self.0).is_some_and(|at| at.elapsed() < time)
+        self.0.lock().is_some_and(|at| at.elapsed() < time)
     }
 }
 
@@ -45,7 +44,7 @@ impl Replica {
         let request = append_from_proto(request.ok_or_else(|| invalid("request"))?)?;
         self.check_leader(&request.vote, log_ids(&request))?;
         let result = consensus::heartbeat(&Member(self), request).await;
-        let response = Some(raft::appended_to_proto(result.map_err(stopped)?));
+        let response = Some(ferrymq_raft::appended_to_proto(result.map_err(stopped)?));
         Ok(pb::HeartbeatResponse { response })
     }
 }

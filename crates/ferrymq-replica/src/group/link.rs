@@ -2,70 +2,28 @@
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
-use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 use tokio::time::Instant;
-use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request, Response, Status};
 
-use ferrymq_metadata::{Connecting, Metadata, with_cause};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
+use ferrymq_store::with_cause;
 
 use super::answer::Answer;
 use super::batch::Control;
 use super::heartbeat::LastTime;
-use super::lock;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
 use crate::platform::{Activity, Channel, connect};
+use crate::transport::Transport;
 
 /// How long a node has to describe its replica, connecting included.
 pub(super) const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How nodes reach and authenticate each other.
-#[tonic::async_trait]
-pub trait Transport: fmt::Debug + Send + Sync + 'static {
-    /// The id of this node.
-    fn node(&self) -> u64;
-
-    /// Opens a new connection to `node`, within a time limit of its own.
-    fn connect(&self, node: u64) -> Connecting;
-
-    /// The headers that identify a call to `node`.
-    ///
-    /// # Errors
-    /// If they cannot be encoded.
-    fn headers(&self, node: u64) -> Result<MetadataMap, Status>;
-
-    /// Checks that a request comes from another node of the cluster.
-    ///
-    /// # Errors
-    /// The status to refuse it with.
-    async fn admit(&self, headers: &MetadataMap, extensions: &Extensions) -> Result<(), Status>;
-}
-
-#[tonic::async_trait]
-impl Transport for Metadata {
-    fn node(&self) -> u64 {
-        self.node_id()
-    }
-
-    fn connect(&self, node: u64) -> Connecting {
-        self.connect_peer(node)
-    }
-
-    fn headers(&self, node: u64) -> Result<MetadataMap, Status> {
-        self.peer_headers(node)
-    }
-
-    async fn admit(&self, headers: &MetadataMap, extensions: &Extensions) -> Result<(), Status> {
-        self.admit_peer(headers, extensions).await
-    }
-}
 
 type Opening = Shared<BoxFuture<'static, Result<Channel, String>>>;
 
@@ -83,7 +41,7 @@ pub(super) struct Link {
 impl Link {
     /// Connects in a task, so that callers with short time limits do not restart the handshake.
     fn open(&self) -> Opening {
-        let mut connection = lock(&self.connection);
+        let mut connection = self.connection.lock();
         let opening = connection.get_or_insert_with(|| {
             let activity = self.activity.clone().unwrap_or_default();
             let task = tokio::spawn(activity.watch(connect(&*self.transport, self.node)));
@@ -98,7 +56,7 @@ impl Link {
 
     /// Makes the next call use a new connection. Calls in progress keep the old one.
     pub(super) fn reset(&self) {
-        *lock(&self.connection) = None;
+        *self.connection.lock() = None;
     }
 
     pub(super) fn close_if_unused_for(&self, time: Duration) {
@@ -217,6 +175,11 @@ impl Links {
         self.transport.as_ref()
     }
 
+    /// The name by which operators know a node; its number if it is not in the cluster.
+    pub(super) fn name_of(&self, node: u64) -> String {
+        (self.transport.name(node)).unwrap_or_else(|| format!("#{node}"))
+    }
+
     /// A connection for one stream of entries, snapshots or bodies, so that nothing else queues behind it.
     pub(super) fn dedicated(&self, node: u64) -> Link {
         Link {
@@ -229,7 +192,7 @@ impl Links {
     }
 
     pub(super) fn control(&self, node: u64) -> Arc<Control> {
-        let mut control = lock(&self.control);
+        let mut control = self.control.lock();
         let shared = || Link {
             activity: None,
             ..self.dedicated(node)
@@ -255,7 +218,7 @@ impl Links {
             }
         };
         // The node may have restarted since the connection was last used. The failed call drops that connection.
-        let may_be_stale = lock(&control.link.connection).is_some();
+        let may_be_stale = control.link.connection.lock().is_some();
         let start = Instant::now();
         let answer = ask(DESCRIBE_TIMEOUT).await;
         let left = DESCRIBE_TIMEOUT.saturating_sub(start.elapsed());

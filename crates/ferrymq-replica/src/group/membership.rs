@@ -17,7 +17,7 @@ pub(super) type Targets = BTreeMap<u64, Option<u64>>;
 
 /// The member on `node`. If there are two, the learner replaces the voter.
 pub(super) fn member_on(members: &Members, node: u64) -> Option<u64> {
-    let mut ids = members.learner_ids().chain(members.voter_ids());
+    let mut ids = members.non_write_voter_ids().chain(members.voter_ids());
     ids.find(|id| members.get_node(id).is_some_and(|on| on.node == node))
 }
 
@@ -27,7 +27,7 @@ fn wanted_voters(targets: &Targets) -> Option<BTreeSet<u64>> {
 
 pub(super) fn is_settled(members: &Members, targets: &Targets) -> bool {
     wanted_voters(targets).is_some_and(|voters| *members.get_joint_config() == [voters])
-        && members.learner_ids().next().is_none()
+        && members.non_write_voter_ids().next().is_none()
 }
 
 /// Voters change in one step, when all new ones are in sync: two voters would be less available than one.
@@ -43,7 +43,7 @@ pub(super) fn next_change(
         [.., new] => return Some(Change::SetVoters(new.clone())),
     };
     let is_target = |id: &u64| targets.values().any(|target| *target == Some(*id));
-    if let Some(replica) = members.learner_ids().find(|id| !is_target(id)) {
+    if let Some(replica) = members.non_write_voter_ids().find(|id| !is_target(id)) {
         return Some(Change::RemoveLearner { replica });
     }
     for (&node, target) in targets {

@@ -35,13 +35,10 @@ crate::platform::unless_simulated! { #[cfg(test)] mod tests; }
 mod view;
 mod wire;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use beat::next_beat;
 pub use config::{ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, ReplicaConfig};
 pub use error::{Ended, ReplicaError};
 pub use founding::Start;
-pub use link::Transport;
 pub use proposer::{Event, Leadership, Proposer};
 pub use registry::{Replicas, Survey};
 pub use replica::Replica;
@@ -53,7 +50,3 @@ use crate::types::TypeConfig;
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 type Metrics = openraft::RaftMetrics<TypeConfig>;
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

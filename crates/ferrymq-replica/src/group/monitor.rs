@@ -8,10 +8,11 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::{ChangeMembers, Instant as _, LogIdOptionExt as _};
+use openraft::{ChangeMembers, Instant as _};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_raft::purge;
 
 use super::answer::Answer;
 use super::beat::next_beat;
@@ -21,7 +22,7 @@ use super::recovery::{Recovery, raise_term};
 use super::replica::Replica;
 use super::status::{GroupStatus, MemberStatus};
 use super::view::{Polled, View};
-use super::{Metrics, comparison, standby_disks};
+use super::{comparison, standby_disks};
 use crate::types::{LogId, ReplicaNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -90,7 +91,7 @@ struct Monitor<'a> {
 
 impl Monitor<'_> {
     async fn run(mut self) -> Ended {
-        let mut server = self.replica.raft().server_metrics();
+        let mut role = self.replica.local().elections.watch_role();
         let mut ticks = tokio::time::interval_at(next_beat(POLL_INTERVAL), POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let mut poll = true;
@@ -103,7 +104,7 @@ impl Monitor<'_> {
                     _ = ticks.tick() => if self.is_poll_due() {
                         break true;
                     },
-                    Ok(()) = server.changed() => break true,
+                    Ok(()) = role.changed() => break true,
                     () = self.replica.changed() => break true,
                     Some(()) = self.change.next() => break false,
                     Some((node, result)) = self.polls.next() => if self.record_poll(node, result) {
@@ -251,7 +252,7 @@ fn compare_checksums(replica: &Replica, node: u64, answer: &Answer) {
     if let Some((end, is_equal)) = compare(state.latest).or_else(|| compare(state.requested))
         && local.agreement.record(other.replica, end, is_equal)
     {
-        let (qmgr, node) = (&local.config.qmgr, local.names.of(node));
+        let (qmgr, node) = (&local.config.qmgr, local.links.name_of(node));
         tracing::error!(
             id = "FMQ9830E",
             qmgr,
@@ -331,7 +332,7 @@ async fn try_change_membership(replica: &Replica, change: Change) -> Result<(), 
                     .checkpoint()
                     .await?
                     .ok_or("nothing is applied yet")?;
-                purge(replica, applied.index).await?;
+                purge(raft, applied.index).await?;
                 let wait = raft.wait(Some(local.config.stall_max()));
                 wait.metrics(|metrics| metrics.purged.is_some(), "purge")
                     .await?;
@@ -368,23 +369,8 @@ async fn follow_purges(replica: &Replica) -> Result<(), Failure> {
     loop {
         let index = *purged.borrow_and_update();
         if let Some(index) = index {
-            purge(replica, index).await?;
+            purge(replica.raft(), index).await?;
         }
         purged.changed().await?;
     }
-}
-
-async fn purge(replica: &Replica, index: u64) -> Result<(), Failure> {
-    let raft = replica.raft();
-    let covers = |metrics: &Metrics| metrics.snapshot.index() >= Some(index);
-    // Raft purges only what its snapshot covers, and ignores the trigger while it builds one.
-    while !covers(&replica.metrics()) {
-        raft.trigger().snapshot().await?;
-        drop(
-            raft.wait(Some(POLL_INTERVAL))
-                .metrics(covers, "snapshot")
-                .await,
-        );
-    }
-    Ok(raft.trigger().purge_log(index).await?)
 }

@@ -15,9 +15,8 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 
-use ferrymq_metadata::consensus::VOTE_TIMEOUT;
-use ferrymq_metadata::raft;
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_raft::consensus::VOTE_TIMEOUT;
 
 use super::append::AppendStream;
 use super::batch::Control;
@@ -30,8 +29,6 @@ use crate::types::{ReplicaNode, TypeConfig, Vote, log_id_to_proto, vote_to_proto
 
 type RpcError = RPCError<TypeConfig>;
 
-/// openraft backs off only while it produces a request, so it would retry a failed connection in a busy loop.
-const APPEND_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// A group counts as busy for this long after a proof of leadership.
 const BUSY_AFTER_PROOF: Duration = Duration::from_secs(1);
@@ -123,19 +120,18 @@ impl Peer {
         pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let message = pb::VoteRequest {
-            request: Some(raft::vote_request_to_proto(&request)),
+            request: Some(ferrymq_raft::vote_request_to_proto(&request)),
             pre_vote,
         };
         let call = call!(self.control.link, vote(message), VOTE_TIMEOUT);
         let response = call.await.map_err(unreachable)?.response;
-        let response = response.and_then(raft::vote_response_from_proto);
+        let response = response.and_then(ferrymq_raft::vote_response_from_proto);
         response.ok_or_else(|| unreachable(invalid("vote")))
     }
 
-    async fn append_failed(&self, problem: String) -> RpcError {
+    fn append_failed(&self, problem: String) -> RpcError {
         let error = unreachable(&problem);
         self.set_problem(Some(problem));
-        tokio::time::sleep(APPEND_RETRY_DELAY).await;
         error
     }
 
@@ -172,7 +168,7 @@ impl NetStreamAppend<TypeConfig> for Peer {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        _: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Result<Appended, RpcError>>, RpcError>>
     where
         S: Stream<Item = Append> + Send + Unpin + 'static,
@@ -183,18 +179,24 @@ impl NetStreamAppend<TypeConfig> for Peer {
                 if peer.local.elections.pauses_heartbeats() {
                     return Ok(stream::empty().boxed());
                 }
-                let results = input.then(move |request| peer.heartbeat(request));
-                return Ok(results.map(|result| result.map_err(unreachable)).boxed());
+                let time = option.hard_ttl();
+                let results = input.then(move |request| async move {
+                    let answer = tokio::time::timeout(time, peer.heartbeat(request)).await;
+                    answer
+                        .map_err(|_| unreachable("no answer in time"))?
+                        .map_err(unreachable)
+                });
+                return Ok(results.boxed());
             }
             let appends = match AppendStream::open(peer, input.boxed()).await {
                 Ok(appends) => appends,
-                Err(problem) => return Err(peer.append_failed(problem).await),
+                Err(problem) => return Err(peer.append_failed(problem)),
             };
             let results = stream::unfold(Some(appends), move |appends| async move {
                 let mut appends = appends?;
                 match appends.next().await.transpose()? {
                     Ok(result) => Some((Ok(result), Some(appends))),
-                    Err(problem) => Some((Err(peer.append_failed(problem).await), None)),
+                    Err(problem) => Some((Err(peer.append_failed(problem)), None)),
                 }
             });
             Ok(results.boxed())

@@ -23,8 +23,9 @@ use super::Metrics;
 use super::beat::next_beat;
 use super::replica::Replica;
 use super::status::{GroupStatus, Role};
+use crate::command::Command;
+use crate::fence::AppliedState;
 use crate::types::{Reply, TypeConfig, Vote};
-use crate::{AppliedState, Command};
 
 /// See [`Proposer::is_congested`].
 const UNCOMMITTED_BYTES_MAX: usize = 64 << 20;
@@ -81,16 +82,16 @@ struct Leader {
 
 impl Leader {
     async fn elected(replica: &Replica) -> Option<Self> {
-        let mut server = replica.raft().server_metrics();
+        let mut role = replica.local().elections.watch_role();
         loop {
-            let current = server.borrow_watched().clone();
+            let current = replica.raft().server_metrics().borrow_watched().clone();
             if current.state == ServerState::Leader && current.vote.committed {
                 return Some(Self {
                     replica: replica.clone(),
                     vote: current.vote,
                 });
             }
-            server.changed().await.ok()?;
+            role.changed().await.ok()?;
         }
     }
 
@@ -262,7 +263,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// `None` if Raft has stopped.
+    /// It may wait for ever once Raft has stopped.
     pub(super) async fn acquire(replica: &Replica, revoked: CancellationToken) -> Option<Self> {
         loop {
             let leader = Leader::elected(replica).await?;

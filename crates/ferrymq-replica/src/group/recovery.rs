@@ -1,4 +1,4 @@
-//! Enforces the rules of `ferrymq-voter` for a replica that may have forgotten entries, and stops one that contradicts its leader.
+//! Enforces the rules of `ferrymq_raft::voter` for a replica that may have forgotten entries, and stops one that contradicts its leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,8 +7,8 @@ use openraft::async_runtime::WatchReceiver as _;
 use tonic::Status;
 use tracing::{info, warn};
 
-use ferrymq_metadata::consensus;
-use ferrymq_voter::{Cause, LogPoint, Report, Step};
+use ferrymq_raft::consensus;
+use ferrymq_raft::voter::{Cause, LogPoint, Report, Step};
 
 use super::Metrics;
 use super::answer::Answer;
@@ -167,7 +167,10 @@ impl Recovery {
         let own = Report::new(local.store.voted_term(), last, false, voters);
         let names = |ids: BTreeSet<u64>| {
             let nodes: BTreeSet<u64> = ids.iter().filter_map(|id| nodes.get(id).copied()).collect();
-            let names: Vec<String> = nodes.into_iter().map(|node| local.names.of(node)).collect();
+            let names: Vec<String> = nodes
+                .into_iter()
+                .map(|node| local.links.name_of(node))
+                .collect();
             names.join(", ")
         };
         let mut awaited = String::new();

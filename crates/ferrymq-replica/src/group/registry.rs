@@ -1,14 +1,14 @@
 //! The replicas of one node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 
-use ferrymq_metadata::Metadata;
-use ferrymq_metadata::consensus::Elections;
 use ferrymq_proto::replica_v1::batch_service_server::BatchServiceServer;
+use ferrymq_raft::consensus::Elections;
 
 use super::agreement::Agreement;
 use super::answer::Answer;
@@ -17,13 +17,15 @@ use super::contacts::Contacts;
 use super::error::ReplicaError;
 use super::founding::{self, Start};
 use super::heartbeat::LastTime;
-use super::link::{Links, Transport};
+use super::link::Links;
 use super::replica::{Local, Replica};
-use super::service::{self, PeerService, ReplicaServer};
+use super::service::{PeerService, ReplicaServer};
 use super::standby_disks::StandbyDisks;
 use super::status::GroupStatus;
-use super::{elections, lock, monitor};
-use crate::ReplicaStore;
+use super::wire::MESSAGE_BYTES_MAX;
+use super::{elections, monitor};
+use crate::storage::ReplicaStore;
+use crate::transport::Transport;
 
 /// Whether other nodes have a group for a queue manager.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,24 +38,10 @@ pub enum Survey {
     Unknown(String),
 }
 
-/// Resolves node ids for messages to operators, who know nodes by name.
-#[derive(Debug, Clone, Default)]
-pub(super) struct NodeNames(Option<Metadata>);
-
-impl NodeNames {
-    /// The name of a node; its number if it is not in the cluster.
-    pub(super) fn of(&self, node: u64) -> String {
-        let mut members = self.0.iter().flat_map(Metadata::nodes);
-        let member = members.find(|member| member.id == node);
-        member.map_or_else(|| format!("#{node}"), |member| member.name)
-    }
-}
-
 /// The replicas of one node, by queue manager. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Replicas {
     links: Arc<Links>,
-    names: NodeNames,
     running: Arc<Mutex<BTreeMap<String, Replica>>>,
     unusable: Arc<Mutex<BTreeSet<String>>>,
 }
@@ -64,31 +52,26 @@ impl Replicas {
     pub fn new(transport: Arc<dyn Transport>) -> Self {
         Self {
             links: Arc::new(Links::new(transport)),
-            names: NodeNames::default(),
             running: Arc::default(),
             unusable: Arc::default(),
-        }
-    }
-
-    /// Uses the cluster's node names, addresses and authentication.
-    #[must_use]
-    pub fn of_cluster(metadata: &Metadata) -> Self {
-        Self {
-            names: NodeNames(Some(metadata.clone())),
-            ..Self::new(Arc::new(metadata.clone()))
         }
     }
 
     /// The service for the peer listener.
     #[must_use]
     pub fn service(&self) -> ReplicaServer {
-        service::server(self.clone())
+        ReplicaServer::new(PeerService {
+            replicas: self.clone(),
+        })
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// A second service for the peer listener. Without it, other nodes send each heartbeat and poll as a call of its own.
+    /// The service for the heartbeats and polls that other nodes send in batches.
     #[must_use]
     pub fn batch_service(&self) -> BatchServiceServer<PeerService> {
-        service::batch_server(self.clone())
+        BatchServiceServer::new(PeerService {
+            replicas: self.clone(),
+        })
     }
 
     /// Starts a replica. It runs until [`Replica::ended`]; then the caller closes the store.
@@ -121,20 +104,19 @@ impl Replicas {
             group: group.map_err(ReplicaError::start)?,
             store,
             links: Arc::clone(&self.links),
-            names: self.names.clone(),
             contacts: Contacts::default(),
             agreement: Agreement::default(),
             standby_disks: StandbyDisks::default(),
             last_proof: LastTime::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
-        lock(&self.unusable).remove(&qmgr);
-        lock(&self.running).insert(qmgr.clone(), replica.clone());
+        self.unusable.lock().remove(&qmgr);
+        self.running.lock().insert(qmgr.clone(), replica.clone());
         tokio::spawn(elections::run(replica.clone()));
         let (running, monitored) = (Arc::clone(&self.running), replica.clone());
         tokio::spawn(async move {
             let ended = Box::pin(monitor::run(&monitored)).await;
-            lock(&running).remove(&qmgr);
+            running.lock().remove(&qmgr);
             monitored.finish(ended).await;
         });
         Ok(replica)
@@ -143,11 +125,11 @@ impl Replicas {
     /// Tells the other nodes, until the next start, that the store of `qmgr` is damaged or outdated. A replica in recovery then does
     /// not wait for it: it is only rebuilt once the others have a leader.
     pub fn report_unusable(&self, qmgr: &str) {
-        lock(&self.unusable).insert(qmgr.to_owned());
+        self.unusable.lock().insert(qmgr.to_owned());
     }
 
     pub(super) fn is_unusable(&self, qmgr: &str) -> bool {
-        lock(&self.unusable).contains(qmgr)
+        self.unusable.lock().contains(qmgr)
     }
 
     /// Asks the others of `nodes` whether they have a group. A node whose own store was lost must not found a second one.
@@ -192,10 +174,9 @@ impl Replicas {
             .filter(|node| **node != self.transport().node())
         {
             let (links, qmgr) = (Arc::clone(&self.links), qmgr.to_owned());
-            let names = self.names.clone();
             calls.push(async move {
                 let answer = links.inspect(&qmgr, node, None).await;
-                answer.map_err(|problem| format!("node {}: {problem}", names.of(node)))
+                answer.map_err(|problem| format!("node {}: {problem}", links.name_of(node)))
             });
         }
         calls
@@ -206,6 +187,6 @@ impl Replicas {
     }
 
     pub(super) fn get(&self, qmgr: &str) -> Option<Replica> {
-        lock(&self.running).get(qmgr).cloned()
+        self.running.lock().get(qmgr).cloned()
     }
 }

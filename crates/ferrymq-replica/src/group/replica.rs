@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,11 +11,12 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{LogIdOptionExt as _, ServerState};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use ferrymq_metadata::consensus::Elections;
+use ferrymq_raft::consensus::Elections;
 use ferrymq_types::{BodyId, Epoch, Timestamp};
 
 use super::agreement::Agreement;
@@ -28,12 +29,11 @@ use super::heartbeat::LastTime;
 use super::link::Links;
 use super::network::{Network, Peer};
 use super::proposer::Leadership;
-use super::registry::NodeNames;
 use super::snapshot::Incoming;
 use super::standby_disks::StandbyDisks;
 use super::status::{GroupStatus, SpaceProblem};
-use super::{Metrics, Raft, lock};
-use crate::ReplicaStore;
+use super::{Metrics, Raft};
+use crate::storage::ReplicaStore;
 use crate::types::TypeConfig;
 
 /// How long a replica that ends waits for the entries that are being applied. The rest stay in the log.
@@ -46,7 +46,6 @@ pub(super) struct Local {
     pub(super) group: GroupId,
     pub(super) store: ReplicaStore,
     pub(super) links: Arc<Links>,
-    pub(super) names: NodeNames,
     pub(super) contacts: Contacts,
     pub(super) agreement: Agreement,
     pub(super) standby_disks: StandbyDisks,
@@ -145,7 +144,7 @@ impl Replica {
 
     /// Sets the nodes that should have a replica. The leader changes the membership to match.
     pub fn set_wanted(&self, nodes: Vec<u64>) {
-        *lock(&self.0.wanted) = nodes.into_iter().collect();
+        *self.0.wanted.lock() = nodes.into_iter().collect();
         self.0.changed.notify_one();
     }
 
@@ -158,7 +157,7 @@ impl Replica {
     /// Sets why this node could not run the queue manager now. The replica then accepts no transfer, and stands for election only
     /// as a last resort. It votes either way.
     pub fn set_obstacle(&self, obstacle: Option<String>) {
-        *lock(&self.0.obstacle) = obstacle;
+        *self.0.obstacle.lock() = obstacle;
     }
 
     /// The group's state as this replica knows it.
@@ -182,7 +181,7 @@ impl Replica {
     /// Why puts must be refused, if the leader's majority depends on a follower that is out of space.
     #[must_use]
     pub fn space_problem(&self) -> Option<String> {
-        Some(lock(&self.0.space_problem).as_ref()?.text.clone())
+        Some(self.0.space_problem.lock().as_ref()?.text.clone())
     }
 
     /// Whether this store's lack of space, or else [`Replica::space_problem`], is a full disk, which no checkpoint relieves.
@@ -192,7 +191,7 @@ impl Replica {
         if health.problem.is_some() {
             return health.is_disk_full();
         }
-        (lock(&self.0.space_problem).as_ref()).is_some_and(|problem| problem.is_disk_full)
+        (self.0.space_problem.lock().as_ref()).is_some_and(|problem| problem.is_disk_full)
     }
 
     /// Ends any earlier [`Leadership`], and waits until this replica is elected and has applied everything that was ever
@@ -202,7 +201,7 @@ impl Replica {
     /// The replica ended first.
     pub async fn lead(&self) -> Result<Leadership, Ended> {
         let token = self.stopping().child_token();
-        std::mem::replace(&mut *lock(&self.0.leadership), token.clone()).cancel();
+        std::mem::replace(&mut *self.0.leadership.lock(), token.clone()).cancel();
         tokio::select! {
             Some(leadership) = Leadership::acquire(self, token) => {
                 self.0.changed.notify_one();
@@ -234,13 +233,13 @@ impl Replica {
         let (replica, node) = successor.ok().flatten().ok_or(ReplicaError::NoSuccessor)?;
         let triggered = self.raft().trigger().transfer_leader(replica).await;
         triggered.map_err(|_| ReplicaError::NotLeader)?;
-        lock(&self.0.leadership).cancel();
+        self.0.leadership.lock().cancel();
 
         let mut status = self.watch();
         let moved = status.wait_for(|status| status.quorum && !status.is_from_leader());
         let moved = timeout(time * 2, moved).await.ok();
         let active = moved.and_then(|status| status.ok()?.active);
-        active.ok_or_else(|| ReplicaError::TransferTimeout(self.local().names.of(node)))
+        active.ok_or_else(|| ReplicaError::TransferTimeout(self.local().links.name_of(node)))
     }
 
     /// Replica and node id of the first voter that is electable and has the log as it is now.
@@ -325,8 +324,8 @@ impl Replica {
 
     pub(super) async fn finish(&self, ended: Ended) {
         self.stopping().cancel();
-        if let Err(error) = self.raft().shutdown().await {
-            tracing::debug!(%error, "Raft had already stopped");
+        if let Err(error) = self.raft().try_shutdown().await {
+            tracing::debug!(%error, "Raft did not stop cleanly");
         }
         // Raft does not wait for its worker, which logs an error if the store closes under it.
         timeout(APPLY_GRACE, self.0.machine.closed())
@@ -351,23 +350,23 @@ impl Replica {
     }
 
     pub(super) fn obstacle(&self) -> Option<String> {
-        lock(&self.0.obstacle).clone()
+        self.0.obstacle.lock().clone()
     }
 
     pub(super) fn set_awaited(&self, nodes: String) {
-        *lock(&self.0.awaited) = nodes;
+        *self.0.awaited.lock() = nodes;
     }
 
     pub(super) fn recovery_problem(&self) -> Option<String> {
         let cause = self.local().store.voter().recovery()?;
-        Some(match lock(&self.0.awaited).as_str() {
+        Some(match self.0.awaited.lock().as_str() {
             "" => format!("it is catching up, because {cause}"),
             nodes => format!("it may have lost entries, because {cause}, and waits for {nodes}"),
         })
     }
 
     pub(super) fn publish(&self, status: GroupStatus, space_problem: Option<SpaceProblem>) {
-        *lock(&self.0.space_problem) = space_problem;
+        *self.0.space_problem.lock() = space_problem;
         if *self.0.status.borrow() != status {
             self.0.status.send_replace(status);
         }
@@ -408,7 +407,7 @@ impl Replica {
     }
 
     pub(super) fn wanted(&self) -> BTreeSet<u64> {
-        lock(&self.0.wanted).clone()
+        self.0.wanted.lock().clone()
     }
 
     pub(super) fn is_electable(&self) -> bool {

@@ -7,10 +7,11 @@ use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{StreamExt as _, stream};
 use tonic::{Request, Response, Status, Streaming};
 
-use ferrymq_metadata::{consensus, raft, with_cause};
 use ferrymq_proto::replica_v1 as pb;
-use ferrymq_proto::replica_v1::batch_service_server::{BatchService, BatchServiceServer};
+use ferrymq_proto::replica_v1::batch_service_server::BatchService;
 use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
+use ferrymq_raft::consensus;
+use ferrymq_store::with_cause;
 use ferrymq_types::BodyId;
 
 use super::batch::BATCH_CALLS_MAX;
@@ -21,27 +22,19 @@ use super::replica::Replica;
 use super::snapshot::blocking;
 use super::standby_disks::{DiskReport, asked_reserve};
 use super::wire::{
-    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto, invalid, log_ids,
-    required_vote, stopped,
+    Address, Append, CHUNK_BYTES, UNUSABLE, append_from_proto, invalid, log_ids, required_vote,
+    stopped,
 };
 use crate::types::{Vote, log_id_from_proto, vote_to_proto};
 
 /// Routes calls from other nodes to this node's replicas.
 #[derive(Debug)]
 pub struct PeerService {
-    replicas: Replicas,
+    pub(super) replicas: Replicas,
 }
 
 /// The service for the peer listener's router.
 pub type ReplicaServer = ReplicaServiceServer<PeerService>;
-
-pub(super) fn server(replicas: Replicas) -> ReplicaServer {
-    ReplicaServiceServer::new(PeerService { replicas }).max_decoding_message_size(MESSAGE_BYTES_MAX)
-}
-
-pub(super) fn batch_server(replicas: Replicas) -> BatchServiceServer<PeerService> {
-    BatchServiceServer::new(PeerService { replicas })
-}
 
 impl PeerService {
     /// Authenticates the caller.
@@ -187,8 +180,8 @@ async fn install(replica: Replica, transfer: u64, vote: Vote) -> Result<Vote, St
         Ok(snapshot) => {
             let checked = replica.check_leader(&vote, snapshot.meta.last_log_id);
             checked.map_err(|refusal| refusal.message().to_owned())?;
-            let installed = consensus::install_snapshot(replica.raft(), vote, snapshot).await;
-            installed.map_err(|e| e.to_string())
+            let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
+            Ok(installed.map_err(|e| e.to_string())?.vote)
         }
         Err(error) => {
             // The next attempt must not resume a damaged file.
@@ -221,7 +214,7 @@ impl ReplicaService for PeerService {
             .raft()
             .stream_append(requests.take_until(stopping()));
         let responses = results.take_until(stopping()).map(|result| {
-            let response = Some(raft::appended_to_proto(result.map_err(stopped)?));
+            let response = Some(ferrymq_raft::appended_to_proto(result.map_err(stopped)?));
             Ok(pb::AppendResponse { response })
         });
         Ok(Response::new(responses.boxed()))
@@ -241,7 +234,8 @@ impl ReplicaService for PeerService {
     ) -> Result<Response<pb::VoteResponse>, Status> {
         let (replica, message) = self.admit(request).await?;
         let request = message.request.unwrap_or_default();
-        let request = raft::vote_request_from_proto(request).ok_or_else(|| invalid("vote"))?;
+        let request =
+            ferrymq_raft::vote_request_from_proto(request).ok_or_else(|| invalid("vote"))?;
         replica.check_candidate(&request.vote, request.last_log_id)?;
         let response = if message.pre_vote {
             Ok(consensus::pre_vote(&Member(&replica), &request))
@@ -250,7 +244,7 @@ impl ReplicaService for PeerService {
         };
         let response = response.map_err(stopped)?;
         Ok(Response::new(pb::VoteResponse {
-            response: Some(raft::vote_response_to_proto(&response)),
+            response: Some(ferrymq_raft::vote_response_to_proto(&response)),
         }))
     }
 

@@ -14,8 +14,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::type_config::alias::SnapshotOf;
 
-use ferrymq_metadata::with_cause;
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_store::with_cause;
 
 use super::link::call;
 use super::network::Peer;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use prost::Message as _;
 use tokio::time::{Instant, sleep_until};
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -17,13 +17,12 @@ use ferrymq_store::Pressure;
 
 use super::beat::next_beat;
 use super::link::DESCRIBE_TIMEOUT;
-use super::lock;
 use super::replica::Replica;
 use super::status::Role;
 use super::wire::Address;
-use crate::ReplicaStore;
+use crate::storage::ReplicaStore;
 
-/// The response metadata of `Describe` that holds a [`DiskReport`]. The message itself is fixed by the public server type.
+/// The response metadata of `Describe` that holds a [`DiskReport`].
 const REPORT_KEY: &str = "ferrymq-disk-bin";
 
 /// The request metadata of `Describe` in which a leader passes on [`ReplicaStore::set_extra_reserve`].
@@ -53,7 +52,7 @@ pub(super) struct DiskReport {
     is_disk_full: bool,
     #[prost(uint64, tag = "5")]
     write_millis: u64,
-    /// `None` from a release that keeps none.
+    /// Always set. It is `optional` so that 0 is sent too.
     #[prost(uint64, optional, tag = "6")]
     extra_reserve: Option<u64>,
 }
@@ -93,23 +92,22 @@ struct Standby {
     journal_end: u64,
     /// The bytes of the entries that the standby lacked.
     lag: u64,
-    /// `None` from a release that sends none.
-    report: Option<DiskReport>,
+    report: DiskReport,
 }
 
 impl Standby {
-    fn new(report: Option<DiskReport>, leader: &ReplicaStore) -> Self {
+    fn new(report: DiskReport, leader: &ReplicaStore) -> Self {
         Self {
             answered_at: Instant::now(),
             journal_end: leader.journal_end(),
-            lag: report.map_or(0, |report| leader.bytes_after(report.last)),
+            lag: leader.bytes_after(report.last),
             report,
         }
     }
 
     /// Its journal once it has all of the leader's, which ends at `journal_end`.
     fn pressure(&self, journal_end: u64) -> Option<Pressure> {
-        let report = self.report.filter(|report| !report.is_disk_full)?;
+        let report = Some(self.report).filter(|report| !report.is_disk_full)?;
         // An entry can leave as much unused as it takes, at the end of a segment.
         let unused = self.lag.min(report.journal_limit / 32);
         let missing = self.lag + unused + journal_end.saturating_sub(self.journal_end);
@@ -125,14 +123,10 @@ impl Standby {
         let end = leader.journal_end();
         let change = self.lag + end.abs_diff(self.journal_end);
         (change > 0 && self.answered_at.elapsed() >= CALM_INTERVAL)
-            || self.report.is_some_and(|report| {
-                change > report.journal_limit / 128
-                    || self.pressure(end).is_none_or(|it| it.fraction() >= 0.5)
-                    || report
-                        .extra_reserve
-                        .is_some_and(|it| it != leader.extra_reserve())
-                    || leader.health().slow.is_some()
-            })
+            || change > self.report.journal_limit / 128
+            || self.pressure(end).is_none_or(|it| it.fraction() >= 0.5)
+            || self.report.extra_reserve != Some(leader.extra_reserve())
+            || leader.health().slow.is_some()
     }
 }
 
@@ -162,11 +156,11 @@ fn is_as_slow(standby: Duration, leader: Duration) -> bool {
 
 impl Replica {
     /// The fullest journal among the standbys that a commit needs, once it has all of this leader's log. A minority with full
-    /// journals does not count: it catches up later. `None` if no standby has reported, as those of older releases do not.
+    /// journals does not count: it catches up later. `None` if no standby has reported.
     #[must_use]
     pub fn standby_pressure(&self) -> Option<Pressure> {
         let local = self.local();
-        let state = lock(&local.standby_disks.0);
+        let state = local.standby_disks.0.lock();
         let (end, all) = (local.store.journal_end(), state.standbys.iter());
         let current = all.filter(|(node, _)| !state.lagging.contains(node));
         let journals = current.filter_map(|(_, standby)| standby.pressure(end));
@@ -177,8 +171,8 @@ impl Replica {
     #[must_use]
     pub fn is_standby_as_slow(&self, node: u64) -> bool {
         let local = self.local();
-        let state = lock(&local.standby_disks.0);
-        let report = state.standbys.get(&node).and_then(|standby| standby.report);
+        let state = local.standby_disks.0.lock();
+        let report = state.standbys.get(&node).map(|standby| standby.report);
         report.is_some_and(|report| {
             let standby = Duration::from_millis(report.write_millis);
             is_as_slow(standby, local.store.write_time())
@@ -198,7 +192,7 @@ pub(super) async fn run(replica: &Replica) -> Infallible {
             () = deposed => {}
             never = poll(replica) => match never {},
         }
-        *lock(&replica.local().standby_disks.0) = State::default();
+        *replica.local().standby_disks.0.lock() = State::default();
     }
 }
 
@@ -233,7 +227,7 @@ fn review(replica: &Replica) -> Vec<u64> {
     let status = status.borrow();
     let others = status.members.iter().filter(|m| m.role == Role::Replica);
     let mut nodes = Vec::from_iter(others.clone().filter(|m| m.connected).map(|m| m.node));
-    let mut state = lock(&local.standby_disks.0);
+    let mut state = local.standby_disks.0.lock();
     state.needed = others.clone().count().div_ceil(2);
     let are_enough = others.clone().filter(|m| m.in_sync).count() >= state.needed;
     state.lagging = Vec::from_iter(others.filter(|m| are_enough && !m.in_sync).map(|m| m.node));
@@ -260,9 +254,9 @@ async fn ask(replica: &Replica, node: u64) {
         },
     );
     // After a failure the older report stands. It errs on the full side.
-    if let Ok(report) = call.await {
+    if let Ok(Some(report)) = call.await {
         let standby = Standby::new(report, &local.store);
-        lock(&local.standby_disks.0).standbys.insert(node, standby);
+        local.standby_disks.0.lock().standbys.insert(node, standby);
     }
 }
 

@@ -51,7 +51,7 @@ pub struct MemberStatus {
     pub sick: Option<String>,
     /// Whether it would accept the lead.
     pub electable: bool,
-    /// How current its copy is. `None` if it does not respond, or runs a release that does not say.
+    /// How current its copy is. `None` if it does not respond.
     pub copy: Option<CopyStatus>,
 }
 

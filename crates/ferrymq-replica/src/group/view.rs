@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::{Instant as _, LogIdOptionExt as _, LogIndexOptionExt as _};
 
-use ferrymq_metadata::consensus::has_committed_in_term;
 use ferrymq_proto::replica_v1 as pb;
 
 use super::Metrics;
@@ -127,7 +126,7 @@ impl<'a> View<'a> {
             let answer = answer.as_ref().ok().filter(|answer| answer.description.group == local.group.get())?;
             let state = &answer.state;
             if local.agreement.is_outvoted_by(answer.description.replica, state.confirmed_end) {
-                let node = local.names.of(*node);
+                let node = local.links.name_of(*node);
                 return Some(format!("the checksum of its applied entries is not that of node {node}, which a majority confirms"));
             }
             state.diverged.get(&self.metrics.id).cloned()
@@ -168,8 +167,7 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn next_change(&self) -> Option<Change> {
-        if !self.leads() || !self.is_membership_committed() || !has_committed_in_term(self.metrics)
-        {
+        if !self.leads() || !self.is_membership_committed() {
             return None;
         }
         membership::next_change(self.members(), &self.targets(), |id| self.is_in_sync(id))
@@ -189,7 +187,7 @@ impl<'a> View<'a> {
             let answer = answer.as_ref().ok()?;
             let other = &answer.description;
             if group != 0 && other.group > group {
-                let node = local.names.of(*node);
+                let node = local.links.name_of(*node);
                 let cause =
                     format!("node {node} belongs to a newer group, made by a forced recovery");
                 return Some(Ended::Outdated(cause));
@@ -218,7 +216,7 @@ impl<'a> View<'a> {
                 .and_then(|other| other.space_problem.as_ref())
             {
                 Some(cause) => {
-                    let name = self.replica.local().names.of(node);
+                    let name = self.replica.local().links.name_of(node);
                     problem = Some(SpaceProblem {
                         text: format!("the replica on node {name}: {cause}"),
                         is_disk_full: self.answer(node).is_some_and(Answer::is_disk_full),

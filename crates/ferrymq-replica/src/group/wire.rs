@@ -1,16 +1,15 @@
 //! Conversions between openraft's messages and the replica protocol.
 
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use ferrymq_metadata::consensus::commit_of_term;
-use ferrymq_metadata::{raft, with_cause};
 use ferrymq_proto::{raft_v1, replica_v1 as pb, storage_v1};
+use ferrymq_store::with_cause;
 
 use crate::types::{
-    LogId, TypeConfig, Vote, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
-    vote_from_proto, vote_to_proto,
+    LogId, TypeConfig, Vote, decode_entry, encode_entry, log_id_to_proto, vote_from_proto,
+    vote_to_proto,
 };
 
 /// The largest gRPC message between replicas.
@@ -27,7 +26,7 @@ const REPLICA: &str = "ferrymq-replica";
 const GROUP: &str = "ferrymq-group";
 
 pub(super) type Append = AppendEntriesRequest<TypeConfig>;
-pub(super) type Appended = StreamAppendResult<TypeConfig>;
+pub(super) type Appended = AppendResult<TypeConfig>;
 
 /// The replica that a call is for, and the group that it comes from.
 #[derive(Debug)]
@@ -93,36 +92,24 @@ pub(super) fn append_to_proto(request: &Append) -> pb::AppendRequest {
         vote: Some(vote_to_proto(&request.vote)),
         previous: request.prev_log_id.as_ref().map(log_id_to_proto),
         entries: request.entries.iter().map(encode_entry).collect(),
-        leader_commit: commit_of_term(&request.vote, request.leader_commit)
-            .as_ref()
-            .map(log_id_to_proto),
+        leader_commit: request.leader_commit.as_ref().map(log_id_to_proto),
     }
 }
 
-/// Also checks what openraft assumes: the sender is elected, and the entries are consecutive and not of a later term.
+/// Also checks that the sender is elected.
 pub(super) fn append_from_proto(request: pb::AppendRequest) -> Result<Append, Status> {
-    let vote = required_vote(request.vote.filter(|vote| vote.committed))?;
-    let prev_log_id = request.previous.as_ref().map(log_id_from_proto);
-    let mut entries = Vec::with_capacity(request.entries.len());
-    for bytes in request.entries {
-        entries.push(decode_entry(bytes).map_err(|e| Status::invalid_argument(with_cause(&e)))?);
-    }
-    if let Some(id) = raft::out_of_order(&vote, prev_log_id, &entries) {
-        return Err(Status::invalid_argument(format!(
-            "entry {id} is out of order"
-        )));
-    }
-    Ok(Append {
-        vote,
-        prev_log_id,
-        entries,
-        leader_commit: commit_of_term(&vote, request.leader_commit.as_ref().map(log_id_from_proto)),
-    })
+    let vote = request.vote.filter(|vote| vote.committed);
+    let entries: Result<_, _> = request.entries.into_iter().map(decode_entry).collect();
+    entries
+        .and_then(|entries| {
+            ferrymq_raft::append_request(vote, request.previous, entries, request.leader_commit)
+        })
+        .map_err(|error| Status::invalid_argument(with_cause(&error)))
 }
 
 pub(super) fn appended_from_proto(
     response: Option<raft_v1::StreamAppendResponse>,
 ) -> Result<Appended, String> {
-    let result = response.and_then(raft::appended_from_proto);
+    let result = response.and_then(ferrymq_raft::appended_from_proto);
     Ok(result.ok_or("the response has no result")?)
 }

@@ -1,9 +1,10 @@
 //! Presents the applied prefix of the Raft log as a [`RecordLog`] of write sets. A replica thereby uses the overlay, readers,
 //! checkpoints and recovery of a single copy unchanged.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use openraft::{EntryPayload, LogIdOptionExt as _};
+use parking_lot::Mutex;
 
 use ferrymq_journal::{Disk, HEADER_BYTES, JournalRead};
 use ferrymq_store::{
@@ -12,11 +13,10 @@ use ferrymq_store::{
 };
 use ferrymq_types::{Epoch, Position};
 
-use super::lock;
 use super::raft_log::RaftLog;
 use super::state_file::{Applied, Checkpoint};
+use crate::fence::{Fence, Verdict};
 use crate::types::{Entry, Reply, SnapshotMeta, StoredMembership};
-use crate::{Fence, Verdict};
 
 /// Applies the next committed entry, which must be written already.
 pub(super) fn apply<D: Disk, R: RowStore>(
@@ -132,7 +132,7 @@ impl<D: Disk> AppliedLog<D> {
         self.log
             .checksums()
             .reset(applied.next_index(), applied.checksum);
-        *lock(&self.positions) = Positions {
+        *self.positions.lock() = Positions {
             applied: position,
             durable: position,
         };
@@ -166,12 +166,12 @@ impl<D: Disk> AppliedLog<D> {
             .checksums()
             .add(entry, is_skipped, self.fence.state());
         self.log.commit(index + 1);
-        lock(&self.positions).applied = self.last();
+        self.positions.lock().applied = self.last();
         Ok(verdict)
     }
 }
 
-fn missing(index: u64) -> StoreError {
+pub(super) fn missing(index: u64) -> StoreError {
     StoreError::Failed {
         cause: format!("committed entry {index} is not in the journal"),
     }
@@ -299,18 +299,18 @@ pub(super) struct AppliedSync<D: Disk> {
 impl<D: Disk> LogSync for AppliedSync<D> {
     /// Also saves the commit index, so that recovery replays over the rows of an interrupted checkpoint.
     fn sync(&self) -> Result<Position, StoreError> {
-        let position = lock(&self.positions).applied;
+        let position = self.positions.lock().applied;
         let end = self.log.committed_end();
         self.log.syncer().sync()?;
         self.log
             .state_file()
             .update(|state| state.committed_end = state.committed_end.max(end))?;
-        lock(&self.positions).durable = position;
+        self.positions.lock().durable = position;
         Ok(position)
     }
 
     fn durable(&self) -> Position {
-        lock(&self.positions).durable
+        self.positions.lock().durable
     }
 
     fn sync_guard(&self) -> Result<(), StoreError> {

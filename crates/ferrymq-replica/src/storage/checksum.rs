@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use openraft::EntryPayload;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::AppliedState;
+use crate::fence::AppliedState;
 use crate::types::Entry;
 
 /// For how many of the last entries the checksum is remembered.
@@ -100,7 +100,7 @@ impl Checksums {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Command;
+    use crate::command::Command;
     use crate::types::LogId;
 
     /// Applies the entries `from..to`. The one at `odd` has other bytes.

@@ -8,7 +8,8 @@ use openraft::EntryPayload;
 use ferrymq_store::Place;
 use ferrymq_types::Position;
 
-use crate::types::{Entry, LogId};
+use crate::command::Command;
+use crate::types::{Entry, LogId, Members};
 
 /// Bytes of entries that stay in memory after they are written.
 pub(super) const CACHE_BYTES: u64 = 8 * 1024 * 1024;
@@ -38,6 +39,8 @@ struct Slot {
     bytes: Range<u64>,
     extents: Vec<Extent>,
     is_written: bool,
+    /// Set for a change of members that was appended since the start.
+    members: Option<Box<Members>>,
 }
 
 #[derive(Debug, Default)]
@@ -86,31 +89,36 @@ impl LogIndex {
 
     /// Adds an entry that is yet to be written.
     pub(super) fn push(&mut self, entry: Entry) {
-        let bytes = match &entry.payload {
-            EntryPayload::Normal(command) => command.bytes().len() as u64,
-            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+        let (bytes, members) = match &entry.payload {
+            EntryPayload::Normal(command) => (command.bytes().len() as u64, None),
+            EntryPayload::Membership(members) => (0, Some(Box::new(members.clone()))),
+            EntryPayload::Blank => (0, None),
         };
-        self.insert(entry.log_id, bytes, Vec::new());
+        self.insert(entry.log_id, bytes, Vec::new(), members);
         self.cache.insert(entry.log_id.index, entry);
     }
 
     /// Adds an entry that recovery found.
     pub(super) fn push_written(&mut self, log_id: LogId, extents: Vec<Extent>) {
-        self.insert(
-            log_id,
-            extents.iter().map(|e| u64::from(e.place.length)).sum(),
-            extents,
-        );
+        let bytes = extents.iter().map(|e| u64::from(e.place.length)).sum();
+        self.insert(log_id, bytes, extents, None);
         self.written_end = log_id.index + 1;
     }
 
-    fn insert(&mut self, log_id: LogId, bytes: u64, extents: Vec<Extent>) {
+    fn insert(
+        &mut self,
+        log_id: LogId,
+        bytes: u64,
+        extents: Vec<Extent>,
+        members: Option<Box<Members>>,
+    ) {
         let start = self.bytes_end();
         let slot = Slot {
             log_id,
             bytes: start..start + bytes + ENTRY_OVERHEAD,
             is_written: !extents.is_empty(),
             extents,
+            members,
         };
         self.slots.insert(log_id.index, slot);
     }
@@ -238,6 +246,19 @@ impl LogIndex {
             }
         }
         None
+    }
+
+    /// The entries in `range` with [`Command::unread`] for their contents. A change of members that a caller may wait for is whole,
+    /// because openraft answers the caller from it.
+    pub(super) fn outlines(&self, range: Range<u64>) -> Vec<Entry> {
+        let outline = |slot: &Slot| Entry {
+            log_id: slot.log_id,
+            payload: match slot.members.as_deref() {
+                Some(members) => EntryPayload::Membership(members.clone()),
+                None => EntryPayload::Normal(Command::unread()),
+            },
+        };
+        self.slots.range(range).map(|(_, it)| outline(it)).collect()
     }
 
     /// The first entries in `range`: at most `bytes_max` bytes, but at least one entry.

@@ -2,23 +2,21 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, Range, RangeBounds};
+use std::ops::{Range, RangeBounds};
 use std::sync::Arc;
 
-use futures::{Stream, TryStreamExt as _, stream};
+use futures::{Stream, stream};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
-use ferrymq_metadata::consensus::is_new_vote;
+use ferrymq_raft::{half_open, is_new_vote};
 
-use super::index::Source;
-use super::lock;
 use super::shared::Shared;
 use super::writer::{Change, Write};
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
-/// Bytes of entries that are read at once, to be sent or applied.
+/// Bytes of entries that are read at once, to be sent.
 const READ_BYTES: u64 = 2 * 1024 * 1024;
 
 /// A replica's Raft log.
@@ -42,11 +40,7 @@ impl LogStorage {
     }
 
     async fn read(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<Entry>> {
-        let sources = self.0.log.index().sources(range, bytes_max);
-        let entries = match sources.first() {
-            Some(Source::Journal(_)) => self.0.blocking(|shared| shared.log.read(sources)).await,
-            Some(Source::Memory(_)) | None => self.0.log.read(sources),
-        };
+        let entries = self.0.read(range, bytes_max).await;
         entries.map_err(|error| self.0.fail(&error))
     }
 }
@@ -67,11 +61,11 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        let stored = *lock(&self.0.vote);
+        let stored = *self.0.vote.lock();
         if is_new_vote(stored, vote) {
             return self.change(Change::Vote(*vote)).await;
         }
-        *lock(&self.0.vote) = Some(*vote);
+        *self.0.vote.lock() = Some(*vote);
         Ok(())
     }
 
@@ -111,7 +105,8 @@ impl RaftLogReader<TypeConfig> for LogStorage {
         self.read(half_open(range), u64::MAX).await
     }
 
-    /// Reads in pieces: the entries that become committed at once may fill the journal.
+    /// openraft holds all of these in memory until they are applied, and they may fill the journal. It therefore gets only outlines,
+    /// and the state machine reads each entry when it applies it.
     async fn entries_stream<R>(
         &mut self,
         range: R,
@@ -119,27 +114,16 @@ impl RaftLogReader<TypeConfig> for LogStorage {
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let pieces = stream::try_unfold(
-            (self.clone(), half_open(range)),
-            |(log, range)| async move {
-                let entries = log.read(range.clone(), READ_BYTES).await?;
-                let rest = entries.last().map(|last| last.log_id.index + 1..range.end);
-                io::Result::Ok(rest.map(|rest| {
-                    (
-                        stream::iter(entries.into_iter().map(io::Result::Ok)),
-                        (log, rest),
-                    )
-                }))
-            },
-        );
-        Box::pin(pieces.try_flatten())
+        let outlines = self.0.log.index().outlines(half_open(range));
+        stream::iter(outlines.into_iter().map(Ok))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(*lock(&self.0.vote))
+        Ok(*self.0.vote.lock())
     }
 
-    /// Returns nothing if `start` was purged before Raft learned of it. Raft then sends a heartbeat.
+    /// Returns nothing if `start` was purged before Raft learned of it. The trait forbids that, but Raft tolerates it and sends a
+    /// request without entries, at which the stream of entries fails.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let is_purged = || {
             self.0
@@ -154,18 +138,4 @@ impl RaftLogReader<TypeConfig> for LogStorage {
         let entries = self.read(start..end, READ_BYTES).await?;
         Ok(if is_purged() { Vec::new() } else { entries })
     }
-}
-
-fn half_open(range: impl RangeBounds<u64>) -> Range<u64> {
-    let start = match range.start_bound() {
-        Bound::Included(index) => *index,
-        Bound::Excluded(index) => index.saturating_add(1),
-        Bound::Unbounded => 0,
-    };
-    let end = match range.end_bound() {
-        Bound::Included(index) => index.saturating_add(1),
-        Bound::Excluded(index) => *index,
-        Bound::Unbounded => u64::MAX,
-    };
-    start..end
 }

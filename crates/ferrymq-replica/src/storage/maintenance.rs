@@ -9,10 +9,10 @@ use tracing::info;
 use ferrymq_store::{LogSync as _, RecordLog as _, RowStore as _, StoreError, crash_point};
 use ferrymq_types::Position;
 
+use super::directory;
 use super::scrub::Scrub;
 use super::shared::{Shared, Store};
 use super::snapshot::SnapshotFiles;
-use super::{directory, lock};
 use crate::platform::{Instant, mpsc, thread};
 use crate::types::{LogId, log_point};
 
@@ -48,11 +48,11 @@ pub(super) fn run(shared: &Shared, requests: &mpsc::Receiver<Request>) {
     };
     let (mut position, mut active_at) = (None, Instant::now());
     let error = loop {
-        let applied = Some(lock(&shared.state).position);
+        let applied = Some(shared.state.lock().position);
         if std::mem::replace(&mut position, applied) != applied
             || !maintenance.waiting.is_empty()
             || maintenance.install.is_some()
-            || shared.health.borrow().problem.is_some()
+            || shared.health.lock().problem.is_some()
         {
             active_at = Instant::now();
         }
@@ -67,7 +67,7 @@ pub(super) fn run(shared: &Shared, requests: &mpsc::Receiver<Request>) {
         }
     };
     shared.fail(&error);
-    let store = lock(&shared.store).take();
+    let store = shared.store.lock().take();
     drop(store);
 }
 
@@ -192,7 +192,7 @@ impl Maintenance<'_> {
     fn review(&self, store: &mut Store) -> Result<(), StoreError> {
         let shared = self.shared;
         shared.check()?;
-        let stall = lock(&shared.stall).clone();
+        let stall = shared.stall.lock().clone();
         if stall.is_some() || self.install.is_some() || !self.waiting.is_empty() {
             store.request_checkpoint();
         }
@@ -200,10 +200,10 @@ impl Maintenance<'_> {
         store.review(0)?;
         store.set_stall(stall)?;
         let (problem, is_full) = (store.problem(), store.lacks_space());
-        shared.health.send_if_modified(|health| {
-            health.is_full = is_full;
-            std::mem::replace(&mut health.problem, problem.clone()) != problem
-        });
+        {
+            let mut health = shared.health.lock();
+            (health.problem, health.is_full) = (problem, is_full);
+        }
         let rows = store.store().rows();
         if rows.is_damaged() {
             shared.report_damage(format!("a checksum failed in {}", rows.name()));
@@ -233,9 +233,7 @@ fn install(shared: &Shared, store: &mut Store, files: &SnapshotFiles) -> Result<
             return Err(error);
         }
         shared.check()?;
-        shared
-            .health
-            .send_modify(|health| health.problem = Some(error.with_cause()));
+        shared.health.lock().problem = Some(ferrymq_store::with_cause(&error));
         thread::sleep(REVIEW_INTERVAL);
     }
     crash_point("replica.install_swapped");
@@ -247,7 +245,7 @@ fn install(shared: &Shared, store: &mut Store, files: &SnapshotFiles) -> Result<
         shared.voter.note_last(log_point(last))?;
     }
     shared.written.notify_waiters();
-    lock(&shared.state).clone_from(&applied.state);
+    shared.state.lock().clone_from(&applied.state);
     info!(id = "FMQ9803I", qmgr = %shared.name, position = %applied.state.position, "installed a snapshot from the active replica");
     Ok(())
 }

@@ -23,19 +23,20 @@ mod tail;
 mod writer;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tracing::{debug, error, info};
 
 use ferrymq_journal::{JournalOptions, JournalRead};
+use ferrymq_raft::voter::Voter;
 use ferrymq_store::{
     LogUsage, Pressure, QueueManagerStore, Reader, Recovered, StoreError, StoreOptions,
 };
 use ferrymq_store_rocksdb::{RocksOptions, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName};
-use ferrymq_voter::Voter;
 
 use self::applied_log::AppliedLog;
 use self::maintenance::{AfterCheckpoint, Request};
@@ -43,7 +44,7 @@ use self::raft_log::RaftLog;
 use self::shared::Shared;
 use self::snapshot::Snapshots;
 use self::state_machine::Snapshot;
-use crate::AppliedState;
+use crate::fence::AppliedState;
 use crate::platform::{Instant, ManagedStore, OsDisk, OsHost, RocksRows, mpsc, thread};
 use crate::types::{LogId, Vote};
 
@@ -88,7 +89,7 @@ pub struct StoreHealth {
     pub damage: Option<String>,
     /// The store has stopped, and must be opened again.
     pub failure: Option<String>,
-    /// Writes to the log are slow or hung. [`ReplicaStore::watch_health`] does not follow it.
+    /// Writes to the log are slow or hung.
     pub slow: Option<String>,
     /// Whether `problem` is a full disk, and not a journal that fills under load.
     is_full: bool,
@@ -179,7 +180,7 @@ impl ReplicaStore {
             written: Notify::new(),
             purged: watch::Sender::new(durable.purged.map(|id| id.index)),
             appended: watch::Sender::default(),
-            health: watch::Sender::default(),
+            health: Mutex::default(),
             is_stopped: AtomicBool::new(false),
             extra_reserve: AtomicU64::new(0),
         });
@@ -226,7 +227,7 @@ impl ReplicaStore {
     /// The state after the last applied entry.
     #[must_use]
     pub fn state(&self) -> AppliedState {
-        lock(&self.shared.state).clone()
+        self.shared.state.lock().clone()
     }
 
     /// How full the journal is, with `reserved` bytes for open units of work.
@@ -249,10 +250,10 @@ impl ReplicaStore {
     /// What is wrong with the store now.
     #[must_use]
     pub fn health(&self) -> StoreHealth {
-        let slow = lock(&self.shared.latency).problem(Instant::now());
+        let slow = self.shared.latency.lock().problem(Instant::now());
         StoreHealth {
             slow,
-            ..self.shared.health.borrow().clone()
+            ..self.shared.health.lock().clone()
         }
     }
 
@@ -275,19 +276,13 @@ impl ReplicaStore {
 
     /// How long the slowest of the log's last writes took.
     pub(crate) fn write_time(&self) -> std::time::Duration {
-        lock(&self.shared.latency).longest(Instant::now())
+        self.shared.latency.lock().longest(Instant::now())
     }
 
     /// Whether it may have lost entries that it acknowledged, and has not caught up yet.
     #[must_use]
     pub fn is_recovering(&self) -> bool {
         self.voter().recovery().is_some()
-    }
-
-    /// Follows [`Self::health`].
-    #[must_use]
-    pub fn watch_health(&self) -> watch::Receiver<StoreHealth> {
-        self.shared.health.subscribe()
     }
 
     /// Records damage that a reader found.
@@ -298,12 +293,12 @@ impl ReplicaStore {
     /// How this replica was found to differ from the others. It takes no part in its group any more, also after a restart.
     #[must_use]
     pub fn divergence(&self) -> Option<String> {
-        lock(&self.shared.divergence).clone()
+        self.shared.divergence.lock().clone()
     }
 
     /// Takes effect at once. [`Self::save_divergence`] makes it last.
     pub(crate) fn report_divergence(&self, cause: String) {
-        lock(&self.shared.divergence).get_or_insert_with(|| {
+        self.shared.divergence.lock().get_or_insert_with(|| {
             error!(id = "FMQ9834E", qmgr = %self.shared.name, "this replica differs from the others, and stops until it is rebuilt: {cause}");
             cause
         });
@@ -316,7 +311,7 @@ impl ReplicaStore {
     /// Declares this copy the right one, in a forced recovery.
     pub(crate) async fn trust(&self) -> std::io::Result<()> {
         self.voter().trust();
-        *lock(&self.shared.divergence) = None;
+        *self.shared.divergence.lock() = None;
         self.save_divergence().await
     }
 
@@ -326,12 +321,15 @@ impl ReplicaStore {
 
     /// The term of the durable vote.
     pub(crate) fn voted_term(&self) -> u64 {
-        lock(&self.shared.vote).map_or(0, |vote| vote.leader_id.term)
+        self.shared
+            .vote
+            .lock()
+            .map_or(0, |vote| vote.leader_id.term)
     }
 
     /// The stored vote.
     pub(crate) fn vote(&self) -> Option<Vote> {
-        *lock(&self.shared.vote)
+        *self.shared.vote.lock()
     }
 
     /// Repeats a start of Raft that failed while the store purged entries, as it does when idle. Raft reads the bounds of the log
@@ -511,13 +509,15 @@ impl Threads {
         let spawned = thread::Builder::new()
             .name(name.to_owned())
             .spawn(move || run(&shared));
-        lock(&self.handles).push(spawned.map_err(|e| StoreError::io("start thread", name, e))?);
+        self.handles
+            .lock()
+            .push(spawned.map_err(|e| StoreError::io("start thread", name, e))?);
         Ok(())
     }
 
     fn join(&self) {
         self.shared.stop();
-        for handle in lock(&self.handles).drain(..) {
+        for handle in self.handles.lock().drain(..) {
             if handle.join().is_err() {
                 debug!("a thread of the replica's store panicked");
             }
@@ -530,10 +530,6 @@ impl Drop for Threads {
     fn drop(&mut self) {
         self.join();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn closed() -> StoreError {

@@ -1,23 +1,24 @@
 //! The Raft log in a journal. All calls are synchronous. One thread writes and compacts; any thread reads.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use ferrymq_journal::{Disk, HEADER_BYTES, Journal, JournalOptions, JournalRead, JournalSync};
+use ferrymq_raft::voter::{Found, Host, Voter};
 use ferrymq_store::{
     LogRead as _, LogSync as _, LogUsage, Place, RecordLog as _, RowCounts, StoreError, crash_point,
 };
 use ferrymq_types::Position;
-use ferrymq_voter::{Found, Host, Voter};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::checksum::Checksums;
+use super::closed;
 use super::index::{Extent, LogIndex, Source};
 use super::record::{Fragment, LogRecord};
 use super::state_file::{DurableState, StateFile};
-use super::{closed, lock};
-use crate::types::{Entry, LogId, decode_entry, log_point};
+use crate::types::{Entry, decode_entry, log_point};
 
 /// Called when the journal has no room. The write is tried again if it returns `Ok`.
 pub(super) type OnFull<'a> = dyn FnMut(StoreError) -> Result<(), StoreError> + 'a;
@@ -82,11 +83,11 @@ impl<D: Disk> RaftLog<D> {
     }
 
     pub(super) fn index(&self) -> MutexGuard<'_, LogIndex> {
-        lock(&self.index)
+        self.index.lock()
     }
 
     pub(super) fn checksums(&self) -> MutexGuard<'_, Checksums> {
-        lock(&self.checksums)
+        self.checksums.lock()
     }
 
     /// Checks the log against the voter's record. It must precede the start of the journal.
@@ -98,21 +99,20 @@ impl<D: Disk> RaftLog<D> {
             self.with_journal(|journal| Ok(journal.recovered().cut.is_some()))?,
         );
         Voter::open(disk, host, found, |entry| {
-            self.index()
-                .has(LogId::new_term_index(entry.term, entry.index))
+            self.index().has(ferrymq_raft::log_id(entry))
         })
     }
 
     /// Waits while another thread syncs the file.
     pub(super) fn state_file(&self) -> MutexGuard<'_, StateFile<D>> {
-        lock(&self.state_file)
+        self.state_file.lock()
     }
 
     pub(super) fn with_journal<T>(
         &self,
         work: impl FnOnce(&mut Journal<D>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let mut journal = lock(&self.journal);
+        let mut journal = self.journal.lock();
         let journal = journal.as_mut().ok_or_else(closed)?;
         let result = work(journal);
         self.unclaimed_bytes
@@ -331,7 +331,7 @@ impl<D: Disk> RaftLog<D> {
     /// Unlocks the directory. Handles that remain can no longer write.
     pub(super) fn close(&self) {
         self.state_file().close();
-        *lock(&self.journal) = None;
+        *self.journal.lock() = None;
     }
 }
 

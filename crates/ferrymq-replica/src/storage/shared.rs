@@ -1,28 +1,30 @@
 //! What the threads and the Raft adapters of one replica's store share.
 
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 use tracing::error;
 
+use ferrymq_raft::voter::Voter;
 use ferrymq_store::StoreError;
 use ferrymq_types::QueueManagerName;
-use ferrymq_voter::Voter;
 
 use super::applied_log::AppliedLog;
-use super::index::LogIndex;
+use super::index::{LogIndex, Source};
 use super::latency::Latency;
 use super::maintenance::Request;
 use super::raft_log::RaftLog;
 use super::snapshot::Snapshots;
 use super::writer::Write;
-use super::{ReplicaOptions, ReplicaReader, StoreHealth, closed, lock};
-use crate::AppliedState;
+use super::{ReplicaOptions, ReplicaReader, StoreHealth, closed};
+use crate::fence::AppliedState;
 use crate::platform::{ManagedStore, OsDisk, mpsc};
-use crate::types::Vote;
+use crate::types::{Entry, Vote};
 
 pub(super) type Store = ManagedStore<AppliedLog<OsDisk>>;
 
@@ -51,7 +53,7 @@ pub(super) struct Shared {
     pub(super) purged: watch::Sender<Option<u64>>,
     /// The index of the last entry that Raft appended.
     pub(super) appended: watch::Sender<Option<u64>>,
-    pub(super) health: watch::Sender<StoreHealth>,
+    pub(super) health: Mutex<StoreHealth>,
     pub(super) is_stopped: AtomicBool,
     pub(super) extra_reserve: AtomicU64,
 }
@@ -62,7 +64,8 @@ impl Shared {
         work: impl FnOnce(&mut Store) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         work(
-            lock(&self.store)
+            self.store
+                .lock()
                 .as_mut()
                 .ok_or_else(|| self.stop_cause())?,
         )
@@ -97,6 +100,19 @@ impl Shared {
         }
     }
 
+    /// Reads the first entries in `range`: at most `bytes_max` bytes, but at least one entry.
+    pub(super) async fn read(
+        self: &Arc<Self>,
+        range: Range<u64>,
+        bytes_max: u64,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let sources = self.log.index().sources(range, bytes_max);
+        match sources.first() {
+            Some(Source::Journal(_)) => self.blocking(|shared| shared.log.read(sources)).await,
+            Some(Source::Memory(_)) | None => self.log.read(sources),
+        }
+    }
+
     pub(super) fn publish_purged(&self) {
         let purged = self.log.index().purged().map(|id| id.index);
         self.purged
@@ -104,22 +120,21 @@ impl Shared {
     }
 
     pub(super) fn report_damage(&self, what: String) {
-        if self.health.borrow().damage.is_none() {
+        self.health.lock().damage.get_or_insert_with(|| {
             error!(id = "FMQ9801E", qmgr = %self.name, "this replica's store is damaged and must be rebuilt from the other replicas: {what}");
-            self.health.send_modify(|health| health.damage = Some(what));
-        }
+            what
+        });
     }
 
     /// Stops the store after an error, and returns the error for Raft.
     pub(super) fn fail(&self, error: &StoreError) -> io::Error {
-        let cause = error.with_cause();
+        let cause = ferrymq_store::with_cause(error);
         if self.check().is_ok() {
             if matches!(error, StoreError::Corrupt { .. }) {
                 self.report_damage(cause.clone());
             }
             error!(id = "FMQ9802E", qmgr = %self.name, "this replica's store has stopped: {cause}");
-            self.health
-                .send_modify(|health| health.failure = Some(cause.clone()));
+            self.health.lock().failure = Some(cause.clone());
             self.stop();
         }
         io::Error::other(cause)
@@ -142,11 +157,8 @@ impl Shared {
     }
 
     pub(super) fn stop_cause(&self) -> StoreError {
-        self.health
-            .borrow()
-            .failure
-            .clone()
-            .map_or_else(closed, |cause| StoreError::Failed { cause })
+        let failure = self.health.lock().failure.clone();
+        failure.map_or_else(closed, |cause| StoreError::Failed { cause })
     }
 
     /// Runs work that waits for the disk off the async runtime.

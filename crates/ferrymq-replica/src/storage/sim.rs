@@ -1,21 +1,18 @@
-//! A replica's store without its threads, for the simulator of storage faults and for chaos runs. This is not a supported API.
+//! A replica's store without its threads, for the simulator of storage faults and for chaos runs.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
-use openraft::impls::leader_id_std::LeaderId;
-use openraft::vote::RaftLeaderId as _;
 
 use ferrymq_journal::{Disk, Journal, JournalOptions};
-use ferrymq_metadata::sim::{Entry, Payload, Store, Vote, body, failed, value_of};
+use ferrymq_raft::sim::{Entry, Payload, Store, Vote, body, failed, members, value_of};
+use ferrymq_raft::voter::{Host, LogPoint, Voter};
 use ferrymq_store::conformance::message;
 use ferrymq_store::memory::{MemoryDisk, MemoryRows};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, StoreError, StoreOptions};
 use ferrymq_store_rocksdb::RocksOptions;
 use ferrymq_types::{Epoch, Position, WriteSet};
-use ferrymq_voter::{Host, LogPoint, Voter};
 
 use super::ReplicaReader;
 use super::applied_log::{AppliedLog, apply};
@@ -23,9 +20,9 @@ use super::directory::{JOURNAL, current_rows};
 use super::raft_log::RaftLog;
 use super::record::LogRecord;
 use super::state_file::{DurableState, StateFile};
-use crate::Command;
+use crate::command::Command;
 use crate::platform::{OsDisk, RocksRows};
-use crate::types::{self, LogId, Members, ReplicaNode, log_point};
+use crate::types::{self, log_point};
 
 /// One replica, with its rows in memory. Each value is a message.
 #[derive(Debug)]
@@ -79,11 +76,7 @@ impl<D: Disk> Store<D> for SimReplica<D> {
 
     fn vote(&self) -> Vote {
         let vote = self.log.state_file().state().vote;
-        vote.map_or_else(Vote::default, |vote| Vote {
-            term: vote.leader_id.term(),
-            node: *vote.leader_id.node_id(),
-            committed: vote.committed,
-        })
+        vote.map_or_else(Vote::default, Vote::from)
     }
 
     fn entries(&self) -> Result<Vec<Entry>, StoreError> {
@@ -110,13 +103,9 @@ impl<D: Disk> Store<D> for SimReplica<D> {
     }
 
     fn save_vote(&mut self, vote: Vote) -> Result<(), StoreError> {
-        let stored = types::Vote {
-            leader_id: LeaderId::new(vote.term, vote.node),
-            committed: vote.committed,
-        };
         self.log
             .state_file()
-            .update(|state| state.vote = Some(stored))?;
+            .update(|state| state.vote = Some(vote.into()))?;
         self.voter.note_vote(vote.term)
     }
 
@@ -188,17 +177,10 @@ fn stored_entry(entry: &Entry) -> Result<types::Entry, StoreError> {
             );
             EntryPayload::Normal(commands?.swap_remove(0))
         }
-        Payload::Voters(ref sets) => {
-            let nodes = sets
-                .iter()
-                .flatten()
-                .map(|id| (*id, ReplicaNode::default()));
-            let members = Members::new(sets.clone(), BTreeMap::from_iter(nodes));
-            EntryPayload::Membership(members.map_err(failed)?)
-        }
+        Payload::Voters(ref sets) => EntryPayload::Membership(members(sets)),
     };
     Ok(types::Entry {
-        log_id: LogId::new_term_index(entry.id.term, entry.id.index),
+        log_id: ferrymq_raft::log_id(entry.id),
         payload,
     })
 }

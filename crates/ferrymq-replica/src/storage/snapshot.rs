@@ -3,16 +3,16 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ferrymq_journal::{JournalOptions, OsDisk, create_at_checkpoint, create_directory};
 use ferrymq_store::{RowState, RowStore as _, StoreError};
 use ferrymq_store_rocksdb::RocksOptions;
+use parking_lot::Mutex;
 
 use super::directory::{JOURNAL, ROWS, remove};
-use super::lock;
 use super::state_file::Checkpoint;
 use crate::platform::{Instant, RocksRows};
 use crate::types::SnapshotMeta;
@@ -50,7 +50,10 @@ impl Snapshots {
     /// Whether a replica may soon need the entries that follow a snapshot.
     pub(super) fn is_catching_up(&self) -> bool {
         Arc::strong_count(&self.last_use) > 1
-            || lock(&self.last_use).is_some_and(|at| at.elapsed() < CATCH_UP)
+            || self
+                .last_use
+                .lock()
+                .is_some_and(|at| at.elapsed() < CATCH_UP)
     }
 
     fn allocate(&self, checkpoint: Checkpoint) -> SnapshotFiles {
@@ -164,7 +167,7 @@ impl SnapshotFiles {
 
 impl Drop for SnapshotFiles {
     fn drop(&mut self) {
-        *lock(&self.last_use) = Some(Instant::now());
+        *self.last_use.lock() = Some(Instant::now());
         if let Err(error) = remove(&self.directory) {
             tracing::debug!(%error, "remove a snapshot");
         }

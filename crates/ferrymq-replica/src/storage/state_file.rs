@@ -16,8 +16,8 @@ use ferrymq_store::{RowCounts, StoreError};
 use ferrymq_types::{Epoch, Position};
 
 use super::checksum::Checksum;
-use crate::AppliedState;
 use crate::command::NOTE_BYTES_MAX;
+use crate::fence::AppliedState;
 use crate::types::{self, LogId, SnapshotMeta, Vote};
 
 pub(super) const NAME: &str = "replica.state";

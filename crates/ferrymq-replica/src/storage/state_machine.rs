@@ -11,10 +11,10 @@ use tokio::sync::watch;
 
 use ferrymq_store::{StoreError, crash_point};
 
+use super::applied_log;
 use super::maintenance::{AfterCheckpoint, Request};
 use super::shared::{Shared, Store};
 use super::snapshot::SnapshotFiles;
-use super::{applied_log, lock};
 use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig};
 
 pub(super) type Snapshot = SnapshotOf<TypeConfig, SnapshotData>;
@@ -64,14 +64,19 @@ impl StateMachine {
         }
     }
 
-    async fn apply_entry(&self, entry: Entry) -> Result<Reply, StoreError> {
+    async fn apply_entry(&self, mut entry: Entry) -> Result<Reply, StoreError> {
         // The other replicas may commit an entry before it is written here, and its bodies need their places.
         let index = entry.log_id.index;
         self.shared
             .wait_for_writer(|log| !log.is_unwritten(index))
             .await?;
+        if matches!(&entry.payload, EntryPayload::Normal(command) if command.is_unread()) {
+            let read = self.shared.read(index..index + 1, 0).await?.pop();
+            let read = read.filter(|read| read.log_id == entry.log_id);
+            entry = read.ok_or_else(|| applied_log::missing(index))?;
+        }
         // The lock is nearly always free, and a change of threads would add to the latency of every commit.
-        if let Ok(Some(store)) = self.shared.store.try_lock().as_deref_mut() {
+        if let Some(Some(store)) = self.shared.store.try_lock().as_deref_mut() {
             return apply(&self.shared, store, &entry);
         }
         self.shared
@@ -102,7 +107,7 @@ fn apply(shared: &Shared, store: &mut Store, entry: &Entry) -> Result<Reply, Sto
     let reply = applied_log::apply(store.store_mut(), entry)
         .inspect_err(|error| drop(shared.fail(error)))?;
     match (&reply, &entry.payload) {
-        (Reply::Applied(state), _) => lock(&shared.state).clone_from(state),
+        (Reply::Applied(state), _) => shared.state.lock().clone_from(state),
         (Reply::Skipped, EntryPayload::Normal(command)) => {
             tracing::info!(id = "FMQ9828I", qmgr = %shared.name, index = entry.log_id.index, "skipped {command}, which was never acknowledged: its engine had lost the lead");
         }
@@ -111,7 +116,7 @@ fn apply(shared: &Shared, store: &mut Store, entry: &Entry) -> Result<Reply, Sto
     if let EntryPayload::Membership(members) = &entry.payload {
         if members.get_joint_config().len() > 1 {
             crash_point("replica.joint_membership");
-        } else if members.learner_ids().next().is_some() {
+        } else if members.non_write_voter_ids().next().is_some() {
             crash_point("replica.learner_added");
         }
     }

@@ -5,7 +5,7 @@ use openraft::EntryPayload;
 use ferrymq_store::StoreError;
 
 use super::ReplicaStore;
-use crate::{AppliedState, Fence};
+use crate::fence::{AppliedState, Fence};
 
 impl ReplicaStore {
     /// The state after the last entry of the log, committed or not. A forced recovery continues from it.

@@ -6,10 +6,9 @@ use openraft::LogIdOptionExt as _;
 use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 
+use ferrymq_raft::voter::SYNC_INTERVAL;
 use ferrymq_store::{LogSync as _, StoreError};
-use ferrymq_voter::SYNC_INTERVAL;
 
-use super::lock;
 use super::maintenance::Request;
 use super::raft_log::OnFull;
 use super::record::LogRecord;
@@ -127,7 +126,7 @@ impl Writer<'_> {
             Change::Vote(vote) => {
                 log.state_file().update(|state| state.vote = Some(vote))?;
                 self.shared.voter.note_vote(vote.leader_id.term)?;
-                *lock(&self.shared.vote) = Some(vote);
+                *self.shared.vote.lock() = Some(vote);
                 Ok(())
             }
             Change::TruncateAfter(kept) => {
@@ -135,7 +134,7 @@ impl Writer<'_> {
                 self.waiting_for_room(|on_full| log.truncate(kept.next_index(), on_full))
             }
             Change::Divergence => {
-                let divergence = lock(&self.shared.divergence).clone();
+                let divergence = self.shared.divergence.lock().clone();
                 log.state_file()
                     .update(|state| state.divergence = divergence)
             }
@@ -155,15 +154,20 @@ impl Writer<'_> {
         let result = write(&mut |error| {
             // Entries that did fit must be applied, so that a checkpoint can free them.
             shared.written.notify_waiters();
-            if lock(&shared.stall).replace(error.with_cause()).is_none() {
+            if shared
+                .stall
+                .lock()
+                .replace(ferrymq_store::with_cause(&error))
+                .is_none()
+            {
                 shared.request(Request::Review);
             }
             thread::sleep(RETRY);
             // Waiting for room does not make the disk slow.
-            lock(&shared.latency).begin(Instant::now());
+            shared.latency.lock().begin(Instant::now());
             shared.check()
         });
-        *lock(&shared.stall) = None;
+        *shared.stall.lock() = None;
         shared.written.notify_waiters();
         result
     }
@@ -202,7 +206,7 @@ impl Writer<'_> {
 
     fn idle(&mut self) -> Result<(), StoreError> {
         let shared = self.shared;
-        if lock(&shared.latency).problem(Instant::now()).is_some() {
+        if shared.latency.lock().problem(Instant::now()).is_some() {
             // Only a fast write shows that a disk has recovered.
             timed(shared, || shared.log.syncer().sync_guard())?;
         }
@@ -230,8 +234,8 @@ impl Writer<'_> {
 }
 
 fn timed<T>(shared: &Shared, write: impl FnOnce() -> T) -> T {
-    lock(&shared.latency).begin(Instant::now());
+    shared.latency.lock().begin(Instant::now());
     let result = write();
-    lock(&shared.latency).end(Instant::now());
+    shared.latency.lock().end(Instant::now());
     result
 }

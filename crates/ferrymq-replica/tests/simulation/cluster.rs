@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::storage::RaftLogReader as _;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -19,7 +20,7 @@ use crate::ledger::Ledger;
 use crate::platform::disk::{Device, Speed};
 use crate::platform::network::{self, Route};
 use crate::platform::scheduler::Process;
-use crate::platform::{lock, task};
+use crate::platform::task;
 use crate::{Replica, ReplicaConfig, ReplicaOptions, ReplicaStore, Start, trace};
 
 /// The simulated time within which a group without faults must make progress.
@@ -87,7 +88,7 @@ impl Cluster {
     }
 
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        lock(&self.ledger)
+        self.ledger.lock()
     }
 
     pub fn active(&self) -> Option<u64> {
@@ -261,7 +262,7 @@ async fn report_votes(replica: Replica, store: ReplicaStore, ledger: Arc<Mutex<L
     let mut status = replica.watch();
     loop {
         if let Some(vote) = store.log().read_vote().await.unwrap() {
-            lock(&ledger).voted(store.replica_id(), vote);
+            ledger.lock().voted(store.replica_id(), vote);
         }
         drop(timeout(CHECK_INTERVAL * 4, status.changed()).await);
     }

@@ -1,9 +1,10 @@
 //! Stands in for the queue manager: takes over when its replica is elected, puts messages and asks for proofs of leadership.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
@@ -11,7 +12,6 @@ use ferrymq_store::conformance::message;
 use ferrymq_types::{Position, WriteSet};
 
 use crate::ledger::Ledger;
-use crate::platform::lock;
 use crate::platform::scheduler::{Process, random, random_millis};
 use crate::{Event, Leadership, Replica, ReplicaStore, trace};
 
@@ -38,9 +38,11 @@ impl Engine {
         loop {
             let leadership = self.replica.lead().await.expect("the replica runs on");
             let (epoch, position) = (leadership.epoch().get(), leadership.position().get());
-            lock(&self.ledger).took_over(node, epoch, position, &self.store);
+            self.ledger
+                .lock()
+                .took_over(node, epoch, position, &self.store);
             let cause = self.serve(leadership).await;
-            lock(&self.ledger).stopped(node, &cause);
+            self.ledger.lock().stopped(node, &cause);
         }
     }
 
@@ -63,7 +65,7 @@ impl Engine {
                 Some(Event::Committed { position, .. }) => {
                     let (expected, body) = in_flight.pop_front().unwrap();
                     assert_eq!(position.get(), expected, "commits keep their order");
-                    lock(&self.ledger).committed(epoch, expected, body);
+                    self.ledger.lock().committed(epoch, expected, body);
                 }
                 Some(Event::Proved(ticket)) => {
                     trace::count("proof");
@@ -79,7 +81,7 @@ impl Engine {
                     };
                     pause = sleep(random_millis(millis));
                     if load == Load::Light && random(0..2) == 0 {
-                        tickets.insert(proposer.prove(), lock(&self.ledger).last_epoch());
+                        tickets.insert(proposer.prove(), self.ledger.lock().last_epoch());
                     }
                     if load != Load::None && in_flight.len() < IN_FLIGHT_MAX && self.has_room() {
                         last += 1;

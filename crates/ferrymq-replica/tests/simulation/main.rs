@@ -22,6 +22,8 @@ mod fence;
 mod group;
 #[path = "../../src/storage/mod.rs"]
 mod storage;
+#[path = "../../src/transport.rs"]
+mod transport;
 #[path = "../../src/types.rs"]
 mod types;
 
@@ -34,7 +36,7 @@ mod seeds;
 mod trace;
 
 // The root of the library.
-use {command::*, fence::*, group::*, storage::*};
+use {command::*, fence::*, group::*, storage::*, transport::*};
 
 // The root of `tokio`.
 use platform::task::{self, runtime, select, spawn};

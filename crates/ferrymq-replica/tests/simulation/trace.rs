@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
-use std::sync::Mutex;
 
-use ferrymq_metadata::consensus::HIDDEN_LOG_TARGETS;
+use ferrymq_raft::consensus::HIDDEN_LOG_TARGETS;
+use parking_lot::Mutex;
 use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Metadata, Subscriber, span};
 
-use crate::platform::lock;
 use crate::platform::scheduler::{self, Process};
 
 static TRACE: Mutex<Trace> = Mutex::new(Trace::EMPTY);
@@ -29,22 +28,22 @@ impl Trace {
 }
 
 pub fn take() -> Trace {
-    std::mem::replace(&mut lock(&TRACE), Trace::EMPTY)
+    std::mem::replace(&mut TRACE.lock(), Trace::EMPTY)
 }
 
 pub fn note(text: impl fmt::Display) {
     let (now, node) = (scheduler::now().as_secs_f64(), Process::current().node());
     let line = format!("{now:10.6} node {node}: {text}");
-    lock(&TRACE).lines.push(line);
+    TRACE.lock().lines.push(line);
 }
 
 pub fn count(kind: &'static str) {
-    *lock(&TRACE).counts.entry(kind).or_default() += 1;
+    *TRACE.lock().counts.entry(kind).or_default() += 1;
 }
 
 /// Leaves the founding of the group out of the counts.
 pub fn reset_counts() {
-    lock(&TRACE).counts.clear();
+    TRACE.lock().counts.clear();
 }
 
 /// Adds the product's log messages to the trace. An error, also one of openraft, fails the seed.

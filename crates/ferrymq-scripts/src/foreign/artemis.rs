@@ -9,7 +9,7 @@ use super::classic::NOT_ABOUT_FAILURES;
 use super::table::topic_pattern;
 use super::xml::{Element, Given};
 use super::{NotReadable, Reading, Wrong, not_a_broker};
-use crate::Verdict;
+use crate::judgement::Verdict;
 
 /// What an address setting says of messages that fail or expire.
 const SETTINGS: [&str; 13] = [

@@ -9,7 +9,7 @@ use super::classic_redelivery::{Plugin, Redelivery};
 use super::table::{Entry, Group, all_destinations, is_for_topics, topic_pattern};
 use super::xml::{Element, Given};
 use super::{Field, NotReadable, Reading, Wrong, discards, name_part, not_a_broker};
-use crate::Verdict;
+use crate::judgement::Verdict;
 
 /// What lies around entries.
 const AROUND: [&str; 10] = [

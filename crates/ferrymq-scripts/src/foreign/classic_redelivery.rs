@@ -3,7 +3,7 @@
 use super::table::Group;
 use super::xml::Element;
 use super::{Field, Reading, Wrong, delay, discards, failures, multiplier};
-use crate::Verdict;
+use crate::judgement::Verdict;
 
 /// The longest delay that a policy can have stands for none: milliseconds of a day.
 const NO_CAP: i64 = 86_400_000;

@@ -19,8 +19,8 @@ use ferrymq_mqsc::{clean, parse};
 use ferrymq_objects::{DELAY_MAX, Queue, QueueManager, RedeliveryPattern, quote};
 use ferrymq_types::QueueName;
 
+use crate::judgement::{Judgement, Verdict};
 use crate::rehearsal::{Rehearsal, ScriptCommand, Unreadable};
-use crate::{Judgement, Verdict};
 
 /// The redelivery policy of `ferrymq init` and `dev`. An import replaces it, unless an operator has changed it.
 pub const DEFAULT_POLICY: &str = "DEFINE REDELIVERY('>') MAXFAIL(7) INITDELAY(1000) REDELAY(1000) BACKOFF(EXP) MAXDELAY(60000) JITTER(15) DLQMODE(INDIVIDUAL) BOEXEMPT(YES) REPLACE";

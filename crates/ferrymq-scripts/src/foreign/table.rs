@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use ferrymq_objects::{ObjectMap, RedeliveryPattern};
 
 use super::{ALL, Field, Piece, Reading, Weight};
-use crate::Verdict;
+use crate::judgement::Verdict;
 
 /// Policies match the queue of a managed subscription by this prefix and its topic.
 const TOPICS: &str = "SYSTEM.TOPIC.";

@@ -18,7 +18,7 @@ pub(super) fn read(text: &str) -> Result<Document<'_>, NotReadable> {
     let options = ParsingOptions {
         allow_dtd: false,
         nodes_limit: NODES_MAX,
-        entity_resolver: None,
+        ..ParsingOptions::default()
     };
     let document = Document::parse_with_options(text, options)
         .map_err(|error| NotReadable(typography(text).unwrap_or_else(|| error.to_string())))?;

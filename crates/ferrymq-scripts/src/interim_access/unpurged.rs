@@ -12,8 +12,9 @@ use ferrymq_types::{ChannelName, QueueName};
 use super::readers::entities;
 use super::{InterimAccess, allowed, opens_anything};
 use crate::admission::{Admission, serves_applications};
+use crate::rehearsal::Rehearsal;
 use crate::routes::{Place, Route, is_local, sent_queue};
-use crate::{Rehearsal, purged_queue};
+use crate::stages::purged_queue;
 
 /// The messages that one queue had before the script.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,10 @@
 //! `CHLTYPE(AMQP)`.
 
 use core::time::Duration;
+use ferrymq_objects::status::ChannelState;
 
-use ferrymq_mqsc::{ChannelState, ChannelStatus, export, parse};
-use ferrymq_objects::{AmqpChannel, Channel, Command, QueueManager};
+use ferrymq_mqsc::{ChannelInstance, export, parse};
+use ferrymq_objects::{AmqpChannel, Channel, QueueManager};
 use ferrymq_types::ChannelName;
 
 use super::Bench;
@@ -14,10 +15,7 @@ fn channel<'a>(objects: &'a QueueManager, name: &str) -> &'a Channel {
 }
 
 fn amqp<'a>(objects: &'a QueueManager, name: &str) -> AmqpChannel<'a> {
-    let Channel::ServerConnection(channel) = channel(objects, name) else {
-        panic!("{name} is not for applications");
-    };
-    channel.amqp().unwrap()
+    channel(objects, name).amqp().unwrap()
 }
 
 fn text(bench: &mut Bench, command: &str) -> String {
@@ -71,10 +69,6 @@ fn an_amqp_channel_survives_a_snapshot_an_export_and_its_command_text() {
     ] {
         let statement = parse(command).unwrap();
         assert_eq!(parse(&statement.to_string()).unwrap(), statement);
-        let version = statement
-            .action()
-            .map(|action| action.suited_to(10).version());
-        assert!(version.is_none_or(|version| version == Command::VERSION_OF_AMQP));
     }
 }
 
@@ -119,7 +113,7 @@ fn commands_do_not_mix_amqp_and_server_connection_channels() {
         ),
         (
             "ALTER CHANNEL(S) CHLTYPE(SVRCONN) PORT(1)",
-            "attribute PORT of",
+            "PORT does not apply",
         ),
         (
             "ALTER CHANNEL(A) CHLTYPE(AMQP) PORT(0)",
@@ -134,7 +128,7 @@ fn commands_do_not_mix_amqp_and_server_connection_channels() {
             "the name of a model queue",
         ),
         (
-            "DISPLAY CHANNEL(*) CHLTYPE(AMQP) WHERE(PORT EQ 1)",
+            "DISPLAY CHSTATUS(*) CHLTYPE(AMQP) WHERE(MSGS EQ 1)",
             "cannot be combined",
         ),
     ] {
@@ -159,7 +153,7 @@ fn display_tells_the_two_types_apart() {
     for name in ["A", "S"] {
         let kind = channel(bench.qm1(), name).kind();
         let name = ChannelName::new(name).unwrap();
-        let status = ChannelStatus::new(name, kind, ChannelState::Running);
+        let status = ChannelInstance::new(name, kind, ChannelState::Running);
         bench.status.channels.push(status);
     }
     for (command, shown, hidden) in [

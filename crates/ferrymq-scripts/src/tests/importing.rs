@@ -336,7 +336,7 @@ fn what_is_no_configuration_is_refused() {
             "<!DOCTYPE a [<!ENTITY b SYSTEM 'file:///etc/passwd'>]><a>&b;</a>",
             "DTD",
         ),
-        (Product::ActiveMq, &many, "limit"),
+        (Product::ActiveMq, &many, "too many"),
         (Product::ActiveMq, &long, "longer than"),
     ];
     for (product, text, expected) in table {

@@ -241,7 +241,7 @@ fn a_script_with_the_other_form_deletes_no_queue() {
         let changes = propose(&before, &script(written), true).changes;
         let of_queue = changes
             .iter()
-            .filter(|it| it.definition().title().starts_with("QLOCAL"));
+            .filter(|it| it.definition().subject.to_string().starts_with("QLOCAL"));
         assert_eq!(of_queue.map(crate::Change::sign).collect::<String>(), signs);
     }
 }

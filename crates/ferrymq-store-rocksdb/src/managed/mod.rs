@@ -192,9 +192,10 @@ impl<L: RecordLog> ManagedStore<L> {
     ) -> Result<(), StoreError> {
         self.stall = match self.store.append(sets) {
             Ok(_) => None,
-            Err(error) if error.is_no_space() => {
-                Some((error.with_cause(), Instant::now() + APPEND_RETRY))
-            }
+            Err(error) if error.is_no_space() => Some((
+                ferrymq_store::with_cause(&error),
+                Instant::now() + APPEND_RETRY,
+            )),
             Err(error) => return Err(error),
         };
         let last = self.store.position();

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use ferrymq_store::{CheckpointDone, RecordLog, StoreError};
+use ferrymq_store::{CheckpointDone, RecordLog, StoreError, with_cause};
 use ferrymq_types::QueueManagerName;
 use tracing::{debug, error, warn};
 
@@ -259,7 +259,7 @@ impl Upkeep {
                         error!(id = "FMQ9501E", qmgr = %self.name, "compaction is paused until the row store is rebuilt: {error}");
                     }
                     Err(error) if has_failed => {
-                        self.failure = Some((error.with_cause(), now + RETRY_PAUSE))
+                        self.failure = Some((with_cause(&error), now + RETRY_PAUSE))
                     }
                     Err(error) => debug!(%error, "restore the journal's reserve"),
                 }
@@ -291,9 +291,9 @@ impl Upkeep {
             debug!(?task, %error, ?released, "maintenance waits for disk space");
         } else if task == Maintenance::Rebuild {
             self.next_rebuild = Some(Instant::now() + REBUILD_PAUSE);
-            error!(id = "FMQ9501E", qmgr = %self.name, "cannot rebuild the row store; drain the queue manager before its next restart: {}", error.with_cause());
+            error!(id = "FMQ9501E", qmgr = %self.name, "cannot rebuild the row store; drain the queue manager before its next restart: {}", with_cause(error));
         } else {
-            warn!(id = "FMQ9501W", qmgr = %self.name, "cannot compact the row store: {}", error.with_cause());
+            warn!(id = "FMQ9501W", qmgr = %self.name, "cannot compact the row store: {}", with_cause(error));
         }
     }
 

@@ -15,7 +15,7 @@ use ferrymq_store::{
 use ferrymq_types::{Epoch, ObjectId, Position, Sequence};
 
 use crate::database::Database;
-use crate::{Durability, Kv, KvBatch, RocksOptions, RocksRows};
+use crate::{Kv, RocksOptions, RocksRows};
 
 const OPTIONS: RocksOptions = RocksOptions {
     write_buffer_bytes: 1024 * 1024,
@@ -304,48 +304,31 @@ fn a_directory_has_one_owner() {
 }
 
 #[test]
-fn kv_keeps_values_per_table_over_restarts_and_copies() {
+fn kv_keeps_values_over_restarts_and_copies() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("kv");
-    let tables = ["objects", "meta"];
-    for durability in [Durability::Synced, Durability::Buffered] {
-        let kv = Kv::open(&path, &tables, OPTIONS).unwrap();
-        let mut batch = KvBatch::new();
-        for n in 0..10_u8 {
-            batch.put("objects", &[n], &[n, n]);
-        }
-        batch.put("meta", b"applied", b"7");
-        batch.delete_range("objects", &[3], &[6]);
-        batch.delete("objects", &[9]);
-        kv.write(&batch, durability).unwrap();
-        if durability == Durability::Buffered {
-            kv.flush().unwrap();
-        }
-        let copy = directory.path().join(format!("copy {durability:?}"));
-        kv.checkpoint(&copy).unwrap();
-        kv.reopen().unwrap();
-        drop(kv);
-        for place in [&path, &copy] {
-            let kv = Kv::open(place, &tables, OPTIONS).unwrap();
-            assert_eq!(kv.get("meta", b"applied").unwrap().unwrap(), b"7");
-            assert_eq!(kv.get("meta", &[1]).unwrap(), None);
-            assert!(matches!(
-                kv.get("other", b"x"),
-                Err(StoreError::Corrupt { .. })
-            ));
-            let mut found = Vec::new();
-            kv.scan("objects", &[1], Some(&[8]), &mut |key, value| {
-                found.push((key[0], value.to_vec()));
-                Ok(())
-            })
-            .unwrap();
-            let expected = [1, 2, 6, 7].map(|n| (n, vec![n, n]));
-            assert_eq!(found, expected);
-        }
+    let [path, copy, missing] = ["kv", "copy", "no"].map(|name| directory.path().join(name));
+    let values = |kv: Kv| {
+        let mut found = Vec::new();
+        kv.scan(&mut |key, value| {
+            found.push((key[0], value.to_vec()));
+            Ok(())
+        })
+        .unwrap();
+        found
+    };
+    let kv = Kv::open(&path, "objects").unwrap();
+    kv.write(&[], &[3, 2, 1].map(|n| ([n], [n]))).unwrap();
+    kv.reopen().unwrap();
+    kv.write(&[[2], [3]], &[([3], [7])]).unwrap();
+    kv.checkpoint(&copy).unwrap();
+    drop(kv);
+    let expected = [(1, vec![1]), (3, vec![7])];
+    for place in [&path, &copy] {
+        let read_only = Kv::open_read_only(place, "objects").unwrap();
+        assert_eq!(values(read_only), expected);
+        assert_eq!(values(Kv::open(place, "objects").unwrap()), expected);
     }
-    let kv = Kv::open_read_only(&path, &tables, OPTIONS).unwrap();
-    assert_eq!(kv.get("meta", b"applied").unwrap().unwrap(), b"7");
-    assert!(Kv::open_read_only(&directory.path().join("no"), &tables, OPTIONS).is_err());
+    assert!(Kv::open_read_only(&missing, "objects").is_err());
 }
 
 #[test]

@@ -388,6 +388,7 @@ fn queue(random: &mut Random, next: u64) -> Change {
                 closed: random.below(2) == 0,
                 trigger_used: (random.below(2) == 0).then(|| Timestamp::from_millis(next)),
                 faulted: (random.below(4) == 0).then(|| Timestamp::from_millis(next)),
+                purge: None,
                 definition: None,
             },
         },

@@ -362,6 +362,7 @@ pub fn u13_rows_are_absolute_values<F: Factory>(make: fn() -> F) {
                         closed: n % 2 == 0,
                         trigger_used: None,
                         faulted: None,
+                        purge: None,
                         definition: None,
                     },
                 },

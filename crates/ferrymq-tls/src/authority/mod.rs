@@ -12,17 +12,19 @@ use std::time::Duration;
 
 use ferrymq_authority::parse_distinguished_name;
 use ferrymq_types::{DistinguishedName, DnAttributeType, Timestamp};
+use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, ExtendedKeyUsagePurpose,
     IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, RevokedCertParams,
-    SanType, SerialNumber, SigningKey,
+    SanType, SerialNumber,
 };
-use rustls_pki_types::CertificateDer;
+
 use time::OffsetDateTime;
 
-use crate::certificate::PeerCertificate;
+use crate::certificate::{PeerCertificate, parse};
 use crate::error::TlsError;
 use crate::files;
+use der::{encode_name, replace_and_sign};
 
 /// How long an authority's certificate is valid unless said otherwise, in days.
 pub const AUTHORITY_DAYS_DEFAULT: u32 = 3650;
@@ -93,7 +95,7 @@ pub fn parse_subject(text: &str) -> Result<DistinguishedName, TlsError> {
             )));
         }
     }
-    encode(&name)?;
+    encode_name(&name)?;
     Ok(name)
 }
 
@@ -107,23 +109,8 @@ fn length_bounds(kind: &DnAttributeType) -> (usize, usize) {
         | DnAttributeType::Title => (1, 64),
         DnAttributeType::Locality | DnAttributeType::State | DnAttributeType::Street => (1, 128),
         DnAttributeType::PostalCode => (1, 40),
-        DnAttributeType::SerialNumber
-        | DnAttributeType::Mail
-        | DnAttributeType::UserId
-        | DnAttributeType::DomainComponent
-        | DnAttributeType::UnstructuredName
-        | DnAttributeType::UnstructuredAddress
-        | DnAttributeType::DnQualifier
-        | DnAttributeType::Other(_) => (1, 255),
+        _ => (1, 255),
     }
-}
-
-fn encode(name: &DistinguishedName) -> Result<Vec<u8>, TlsError> {
-    der::encode_name(name).map_err(|attribute| {
-        TlsError::Request(format!(
-            "{attribute} cannot be written: C and DNQ take letters, digits, blanks and '()+,-./:=?, MAIL and DC take ASCII"
-        ))
-    })
 }
 
 /// A host of a server's certificate: an IP address if it is one, else a DNS name.
@@ -131,13 +118,10 @@ fn alternative_name(host: &str) -> Result<SanType, TlsError> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
-    rustls_pki_types::DnsName::try_from(host.strip_prefix("*.").unwrap_or(host)).map_err(|_| {
-        TlsError::Request(format!("{host:?} is not a valid host name or IP address"))
-    })?;
-    let name = host.try_into().map_err(|_| {
-        TlsError::Request(format!("{host:?} is not a valid host name or IP address"))
-    })?;
-    Ok(SanType::DnsName(name))
+    let invalid = || TlsError::Request(format!("{host:?} is not a valid host name or IP address"));
+    let plain = host.strip_prefix("*.").unwrap_or(host);
+    rustls_pki_types::DnsName::try_from(plain).map_err(|_| invalid())?;
+    Ok(SanType::DnsName(host.try_into().map_err(|_| invalid())?))
 }
 
 /// A new certificate and its key, both PEM, not written anywhere yet.
@@ -199,7 +183,7 @@ impl Authority {
     /// [`TlsError::Request`] for a name that cannot be encoded, [`TlsError::Create`].
     pub fn create(subject: &DistinguishedName, validity: Validity) -> Result<Issued, TlsError> {
         let key = new_key()?;
-        let name = encode(subject)?;
+        let name = encode_name(subject)?;
         let mut params = params(validity)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![
@@ -208,8 +192,7 @@ impl Authority {
             KeyUsagePurpose::DigitalSignature,
         ];
         let draft = params.self_signed(&key).map_err(TlsError::Create)?;
-        let der = rename_and_sign(draft.der(), &name, &name, &key)?;
-        Ok(issued(der, &key))
+        issued(draft.der(), [&name, &name], &key, &key)
     }
 
     /// Loads an authority from its files.
@@ -217,43 +200,30 @@ impl Authority {
     /// # Errors
     /// [`TlsError`] names the file and what is wrong with it.
     pub fn load(paths: &CertificatePaths) -> Result<Self, TlsError> {
-        let mut chain = files::load_certificates(&paths.certificate)?.into_iter();
+        let mut chain = files::load_certificates(&paths.certificate, None)?.into_iter();
         let (Some(der), None) = (chain.next(), chain.next()) else {
             return Err(TlsError::content(
                 &paths.certificate,
                 "more than one certificate in it; keep the authority's own",
             ));
         };
-        let private = files::load_private_key(&paths.key)?;
+        let private = files::private_key(&paths.key, None)?;
         let key = KeyPair::try_from(&private).map_err(|_| {
             TlsError::content(&paths.key, "this kind of key cannot be used for signing")
         })?;
         let unusable = |problem: &str| TlsError::content(&paths.certificate, problem);
-        let (name, public_key, is_authority) = {
-            use x509_parser::prelude::{FromDer, X509Certificate};
-            let (_, certificate) =
-                X509Certificate::from_der(&der).map_err(|_| unusable("it is damaged"))?;
-            (
-                certificate.subject().as_raw().to_vec(),
-                certificate.public_key().subject_public_key.data.to_vec(),
-                certificate.is_ca(),
-            )
-        };
-        if !is_authority {
+        let parsed = parse(&der).ok_or_else(|| unusable("it is damaged"))?;
+        if !parsed.is_ca() {
             return Err(unusable("it is not the certificate of an authority (CA)"));
         }
-        if public_key != key.public_key_raw() {
-            return Err(TlsError::Unusable {
-                path: paths.certificate.clone(),
-                problem: "the private key does not belong to the certificate".to_owned(),
-            });
+        if parsed.public_key().subject_public_key.data != key.public_key_raw() {
+            let problem = "the private key does not belong to the certificate";
+            return Err(TlsError::unusable(&paths.certificate, problem));
         }
-        let certificate =
-            PeerCertificate::from_der(&der).map_err(|error| unusable(&error.to_string()))?;
         Ok(Self {
-            issuer: issuer(&der, key)?,
-            name,
-            certificate,
+            certificate: PeerCertificate::from_der(&der).map_err(|it| unusable(&it.to_string()))?,
+            issuer: Issuer::from_ca_cert_der(&der, key).map_err(TlsError::Create)?,
+            name: parsed.subject().as_raw().to_vec(),
         })
     }
 
@@ -283,15 +253,8 @@ impl Authority {
             .iter()
             .map(|host| alternative_name(host))
             .collect::<Result<Vec<_>, _>>()?;
-        self.issue(
-            subject,
-            names,
-            vec![
-                ExtendedKeyUsagePurpose::ServerAuth,
-                ExtendedKeyUsagePurpose::ClientAuth,
-            ],
-            validity,
-        )
+        let usages = vec![ServerAuth, ClientAuth];
+        self.issue(subject, names, usages, validity)
     }
 
     /// Signs the certificate of an application or an operator.
@@ -303,12 +266,7 @@ impl Authority {
         subject: &DistinguishedName,
         validity: Validity,
     ) -> Result<Issued, TlsError> {
-        self.issue(
-            subject,
-            Vec::new(),
-            vec![ExtendedKeyUsagePurpose::ClientAuth],
-            validity,
-        )
+        self.issue(subject, Vec::new(), vec![ClientAuth], validity)
     }
 
     fn issue(
@@ -328,13 +286,8 @@ impl Authority {
         let draft = params
             .signed_by(&key, &self.issuer)
             .map_err(TlsError::Create)?;
-        let der = rename_and_sign(
-            draft.der(),
-            &self.name,
-            &encode(subject)?,
-            self.issuer.key(),
-        )?;
-        Ok(issued(der, &key))
+        let names: [&[u8]; 2] = [&self.name, &encode_name(subject)?];
+        issued(draft.der(), names, self.issuer.key(), &key)
     }
 
     /// Signs a list of the certificates, by serial number, that are no longer good, as PEM. `number` must grow from list to list.
@@ -368,7 +321,7 @@ impl Authority {
         let draft = params.signed_by(&self.issuer).map_err(TlsError::Create)?;
         // version, algorithm, issuer
         let der = replace_and_sign(draft.der(), &[(2, &self.name)], self.issuer.key())?;
-        Ok(store::pem("X509 CRL", &der))
+        der::pem("X509 CRL", &der)
     }
 }
 
@@ -396,38 +349,20 @@ fn params(validity: Validity) -> Result<CertificateParams, TlsError> {
     Ok(params)
 }
 
-fn issuer(der: &CertificateDer<'_>, key: KeyPair) -> Result<Issuer<'static, KeyPair>, TlsError> {
-    Issuer::from_ca_cert_der(der, key).map_err(TlsError::Create)
-}
-
-/// Gives a certificate its names and signs it again.
-fn rename_and_sign(
+/// Gives the draft of a certificate its names, and signs it again.
+fn issued(
     draft: &[u8],
-    issuer: &[u8],
-    subject: &[u8],
+    [issuer, subject]: [&[u8]; 2],
+    signer: &KeyPair,
     key: &KeyPair,
-) -> Result<Vec<u8>, TlsError> {
+) -> Result<Issued, TlsError> {
     // version, serial number, algorithm, issuer, validity, subject
-    replace_and_sign(draft, &[(3, issuer), (5, subject)], key)
-}
-
-fn replace_and_sign(
-    draft: &[u8],
-    replacements: &[(usize, &[u8])],
-    key: &KeyPair,
-) -> Result<Vec<u8>, TlsError> {
-    let (body, algorithm) = der::replace(draft, replacements)
-        .ok_or(TlsError::Create(rcgen::Error::CouldNotParseCertificate))?;
-    let signature = key.sign(&body).map_err(TlsError::Create)?;
-    Ok(der::join(&body, &algorithm, &signature))
-}
-
-fn issued(der: Vec<u8>, key: &KeyPair) -> Issued {
-    Issued {
-        certificate_pem: store::pem("CERTIFICATE", &der),
+    let der = replace_and_sign(draft, &[(3, issuer), (5, subject)], signer)?;
+    Ok(Issued {
+        certificate_pem: der::pem("CERTIFICATE", &der)?,
         key_pem: key.serialize_pem(),
         der,
-    }
+    })
 }
 
 #[cfg(test)]

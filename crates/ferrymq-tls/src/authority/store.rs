@@ -1,10 +1,8 @@
 //! Writing certificates and keys without overwriting and without a moment in which others can read a key.
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::Path;
-
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use super::CertificatePaths;
 use crate::error::TlsError;
@@ -29,25 +27,19 @@ pub(super) fn write_pair(
 }
 
 fn write_new(path: &Path, text: &str, mode: u32) -> Result<(), TlsError> {
-    let mut file = create_new(path, mode).map_err(|source| match source.kind() {
-        io::ErrorKind::AlreadyExists => TlsError::Exists {
-            path: path.to_owned(),
-        },
-        _ => TlsError::Write {
-            path: path.to_owned(),
-            source,
-        },
-    })?;
-    let written = file
-        .write_all(text.as_bytes())
-        .and_then(|()| file.sync_all());
-    written.map_err(|source| {
-        remove(path);
-        TlsError::Write {
-            path: path.to_owned(),
-            source,
-        }
-    })
+    let failed = |source: io::Error| match (source.kind(), path.to_owned()) {
+        (io::ErrorKind::AlreadyExists, path) => TlsError::Exists { path },
+        (_, path) => TlsError::Write { path, source },
+    };
+    let mut options = OpenOptions::new();
+    // The mode is part of the creation, so there is no moment with a wider one.
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
+    let options = options.write(true).create_new(true);
+    let mut file = options.open(path).map_err(failed)?;
+    let written = file.write_all(text.as_bytes());
+    let written = written.and_then(|()| file.sync_all());
+    written.inspect_err(|_| remove(path)).map_err(failed)
 }
 
 /// Removes a file that this process has just created.
@@ -55,33 +47,4 @@ fn remove(path: &Path) {
     if let Err(error) = std::fs::remove_file(path) {
         tracing::warn!(path = %path.display(), %error, "remove an incomplete file");
     }
-}
-
-/// The mode is part of the creation, so there is no moment with a wider one.
-#[cfg(unix)]
-fn create_new(path: &Path, mode: u32) -> io::Result<File> {
-    use std::os::unix::fs::OpenOptionsExt;
-    OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(mode)
-        .open(path)
-}
-
-#[cfg(not(unix))]
-fn create_new(path: &Path, _mode: u32) -> io::Result<File> {
-    OpenOptions::new().write(true).create_new(true).open(path)
-}
-
-/// PEM text of DER bytes.
-pub(super) fn pem(label: &str, der: &[u8]) -> String {
-    let mut text = format!("-----BEGIN {label}-----\n");
-    for (index, c) in BASE64_STANDARD.encode(der).chars().enumerate() {
-        if index > 0 && index % 64 == 0 {
-            text.push('\n');
-        }
-        text.push(c);
-    }
-    text.push_str(&format!("\n-----END {label}-----\n"));
-    text
 }

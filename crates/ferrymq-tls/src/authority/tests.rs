@@ -1,9 +1,10 @@
 use ferrymq_authority::PeerPattern;
+use rustls_pki_types::CertificateDer;
 
 use super::*;
 use crate::{
     ClientFiles, ClientTls, ClientVerification, RevocationPolicy, ServerRule, TlsFiles,
-    TlsIdentity, TlsReloader,
+    TlsIdentity, TlsOptions, TlsReloader,
 };
 
 const NOW: Timestamp = Timestamp::from_millis(1_900_000_000_000);
@@ -171,16 +172,31 @@ fn sec_k5_keys_are_created_0600_and_refused_if_wider_than_0640() {
     let files = site.server("QM1");
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o7777;
     assert_eq!(mode(&files.key), 0o600);
-    TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    TlsIdentity::load(
+        files.clone(),
+        TlsOptions::default(),
+        ClientVerification::Optional,
+    )
+    .unwrap();
     for wide in [0o644, 0o660, 0o604, 0o700, 0o620, 0o601] {
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(wide)).unwrap();
-        let error = TlsIdentity::load(&files, ClientVerification::Optional).unwrap_err();
+        let error = TlsIdentity::load(
+            files.clone(),
+            TlsOptions::default(),
+            ClientVerification::Optional,
+        )
+        .unwrap_err();
         assert!(error.to_string().contains("chmod 600"), "{error}");
         assert_eq!(error.reason().get(), 2381);
     }
     for mode in [0o400, 0o440, 0o640] {
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(mode)).unwrap();
-        TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+        TlsIdentity::load(
+            files.clone(),
+            TlsOptions::default(),
+            ClientVerification::Optional,
+        )
+        .unwrap();
     }
 }
 
@@ -190,7 +206,12 @@ fn sec_k5_no_error_or_debug_print_shows_a_key() {
     let files = site.server("QM1");
     let key = std::fs::read_to_string(&files.key).unwrap();
     let secret = key.lines().nth(1).unwrap().to_owned();
-    let identity = TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    let identity = TlsIdentity::load(
+        files.clone(),
+        TlsOptions::default(),
+        ClientVerification::Optional,
+    )
+    .unwrap();
     let client = identity.client(ServerRule::AnyTrusted).unwrap();
     let mut shown = format!("{identity:?} {client:?} {:?}", site.authority);
     for damaged in [
@@ -203,7 +224,12 @@ fn sec_k5_no_error_or_debug_print_shows_a_key() {
         format!("{key}{key}"),
     ] {
         std::fs::write(&files.key, damaged).unwrap();
-        let error = TlsIdentity::load(&files, ClientVerification::Optional).unwrap_err();
+        let error = TlsIdentity::load(
+            files.clone(),
+            TlsOptions::default(),
+            ClientVerification::Optional,
+        )
+        .unwrap_err();
         shown.push_str(&format!("{error} {error:?}"));
     }
     assert!(!shown.contains(&secret));
@@ -277,7 +303,12 @@ fn wrong_files_are_named_with_what_to_do() {
             "read",
         ),
     ] {
-        let error = TlsIdentity::load(&files, ClientVerification::Required).unwrap_err();
+        let error = TlsIdentity::load(
+            files.clone(),
+            TlsOptions::default(),
+            ClientVerification::Required,
+        )
+        .unwrap_err();
         let text = error.to_string();
         assert!(text.contains(words), "{text}");
         assert!(text.contains(&path.display().to_string()), "{text}");
@@ -313,7 +344,12 @@ fn sec_p10_a_chain_is_judged_again_by_the_lists_of_today() {
         .certificate()
         .unwrap();
     let chain = [CertificateDer::from(client.der.clone())];
-    let before = TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    let before = TlsIdentity::load(
+        files.clone(),
+        TlsOptions::default(),
+        ClientVerification::Optional,
+    )
+    .unwrap();
     before.verify_client_again(&chain).unwrap();
     let list = site
         .authority
@@ -321,7 +357,12 @@ fn sec_p10_a_chain_is_judged_again_by_the_lists_of_today() {
         .unwrap();
     files.revocation_lists = vec![site.path("ca.crl")];
     std::fs::write(&files.revocation_lists[0], list).unwrap();
-    let after = TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    let after = TlsIdentity::load(
+        files.clone(),
+        TlsOptions::default(),
+        ClientVerification::Optional,
+    )
+    .unwrap();
     assert_eq!(
         after.verify_client_again(&chain).unwrap_err(),
         rustls::Error::InvalidCertificate(rustls::CertificateError::Revoked)
@@ -332,8 +373,13 @@ fn sec_p10_a_chain_is_judged_again_by_the_lists_of_today() {
 #[test]
 fn sec_k1_only_forward_secret_authenticated_suites_and_no_resumption() {
     let site = Site::new();
-    let identity = TlsIdentity::load(&site.server("QM1"), ClientVerification::Required).unwrap();
-    let server = identity.server_config();
+    let identity = TlsIdentity::load(
+        site.server("QM1"),
+        TlsOptions::default(),
+        ClientVerification::Required,
+    )
+    .unwrap();
+    let server = identity.build_server(&identity.own.default, &Default::default());
     let client = ClientTls::load(
         &ClientFiles {
             certificate_and_key: None,

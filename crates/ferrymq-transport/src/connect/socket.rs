@@ -2,20 +2,14 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::PoisonError;
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
 use super::Failure;
-use crate::peer::Disconnect;
+use crate::peer::{Disconnect, Stream};
 use crate::registry::Registration;
-
-/// TCP, TLS or a Unix socket.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 pub(super) struct ClientIo {
     stream: Box<dyn Stream>,
@@ -66,10 +60,7 @@ impl ClientIo {
     fn note<T>(&self, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         polled.map_err(|error| {
             let copy = io::Error::new(error.kind(), error.to_string());
-            self.failure
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .get_or_insert(error);
+            self.failure.lock().get_or_insert(error);
             copy
         })
     }

@@ -8,7 +8,7 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
@@ -18,9 +18,10 @@ use ferrymq_tls::{
 };
 use ferrymq_transport::{
     ConnectError, Connection, Listener, ListenerHandle, ListenerSecurity, PeerInfo, Refusal,
-    ServerLimits, Target, connect, server_builder,
+    ServerLimits, Target, connect, listener_server,
 };
 use ferrymq_types::Timestamp;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
@@ -142,13 +143,11 @@ impl Server {
             HealthServer::new(HealthService::from_health_reporter(HealthReporter::new())),
             move |request: tonic::Request<()>| {
                 let info = request.extensions().get::<PeerInfo>().cloned();
-                seen.lock()
-                    .unwrap()
-                    .push(info.expect("every connection has a peer"));
+                seen.lock().push(info.expect("every connection has a peer"));
                 Ok(request)
             },
         );
-        let handle = listener.start(server_builder(&router_limits).add_service(service));
+        let handle = listener.start(listener_server(&router_limits).add_service(service));
         Self {
             handle,
             peers,
@@ -170,12 +169,7 @@ impl Server {
     }
 
     pub fn last_peer(&self) -> PeerInfo {
-        self.peers
-            .lock()
-            .unwrap()
-            .last()
-            .cloned()
-            .expect("somebody called")
+        self.peers.lock().last().cloned().expect("somebody called")
     }
 
     pub async fn refusal(&mut self) -> Refusal {

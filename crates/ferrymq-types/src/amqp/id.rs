@@ -15,7 +15,6 @@ const TYPED: &str = "ID:AMQP_";
 const NATIVE_LENGTH: usize = 24;
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Id<'a> {
     String(&'a str),
     Binary(Vec<u8>),

@@ -18,7 +18,6 @@ pub struct Item<'a> {
 
 /// A value without parts.
 #[derive(Debug, Clone, Copy, PartialEq)]
-#[non_exhaustive]
 pub enum Scalar<'a> {
     Null,
     Boolean(bool),

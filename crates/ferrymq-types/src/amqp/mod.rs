@@ -7,7 +7,9 @@ mod id;
 mod item;
 mod view;
 
-pub use dead_letter::{DEAD_LETTER_PREFIX, NATIVE_FACTS, copied_aliases, fact, fact_names};
+pub use dead_letter::{
+    DEAD_LETTER_FACTS, DEAD_LETTER_PREFIX, Fact, copied_aliases, fact, fact_names,
+};
 pub use id::{Id, jms_message_id, uuid_text};
 pub use item::{Elements, Item, Scalar};
 pub use view::{JmsView, PROVIDER_PROPERTIES, without_header};

@@ -9,7 +9,6 @@ use crate::ReasonCode;
 
 /// A value beside the properties of a message. Storing one needs command version 13.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum InternalProperty {
     /// The delivery state of a message that moves within a uniform cluster.
     Delivery,

@@ -232,13 +232,10 @@ fn read_start(text: &str) -> Result<(Start<'_>, &str), ReasonCode> {
             .strip_prefix('=')
             .ok_or(MALFORMED)?;
         let after = after.trim_ascii_start();
-        let quote = after.chars().next().filter(|c| matches!(c, '\'' | '"'));
-        let after = after
-            .strip_prefix(quote.ok_or(MALFORMED)?)
-            .ok_or(MALFORMED)?;
-        let (quoted, after) = quote
-            .and_then(|quote| after.split_once(quote))
-            .ok_or(MALFORMED)?;
+        let Some((quote @ ("'" | "\""), after)) = after.split_at_checked(1) else {
+            return Err(MALFORMED);
+        };
+        let (quoted, after) = after.split_once(quote).ok_or(MALFORMED)?;
         let mut said = String::new();
         unescape(quoted, &mut said)?;
         match attribute {
@@ -285,11 +282,7 @@ fn escape(text: &str, out: &mut String) {
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
             '&' => out.push_str("&amp;"),
-            c if c.is_ascii_control() => {
-                out.push_str("&#");
-                out.push_str(&u32::from(c).to_string());
-                out.push(';');
-            }
+            c if c.is_ascii_control() => out.push_str(&format!("&#{};", u32::from(c))),
             c => out.push(c),
         }
     }
@@ -303,14 +296,10 @@ pub(super) fn write(properties: &Properties) -> Vec<String> {
             Some((folder, rest)) if PROPERTY_FOLDERS.contains(&folder) => (folder, rest),
             Some(_) | None => (USER_FOLDER, property.name.as_str()),
         };
-        let at = match folders.iter().position(|(name, _)| *name == folder) {
-            Some(at) => at,
-            None => {
-                folders.push((folder, String::new()));
-                folders.len().saturating_sub(1)
-            }
-        };
-        if let Some((_, text)) = folders.get_mut(at) {
+        if folders.iter().all(|(name, _)| *name != folder) {
+            folders.push((folder, String::new()));
+        }
+        if let Some((_, text)) = folders.iter_mut().find(|(name, _)| *name == folder) {
             write_property(rest, &property.value, text);
         }
     }
@@ -323,26 +312,10 @@ pub(super) fn write(properties: &Properties) -> Vec<String> {
 fn write_property(name: &str, value: &PropertyValue, out: &mut String) {
     // The folder takes one level. Parts beyond the depth that `read` accepts stay in the innermost element's name.
     let parts: Vec<&str> = name.splitn(RFH2_DEPTH_MAX.saturating_sub(1), '.').collect();
-    let (leaf, groups) = match parts.split_last() {
-        Some((leaf, groups)) => (*leaf, groups),
-        None => (name, &[][..]),
-    };
-    for group in groups {
-        out.push('<');
-        out.push_str(group);
-        out.push('>');
-    }
     let (attribute, text) = described(value);
-    out.push('<');
-    out.push_str(leaf);
-    out.push_str(attribute);
-    out.push('>');
+    out.extend(["<", &parts.join("><"), attribute, ">"]);
     escape(&text, out);
-    for part in parts.iter().rev() {
-        out.push_str("</");
-        out.push_str(part);
-        out.push('>');
-    }
+    out.extend(parts.iter().rev().flat_map(|part| ["</", part, ">"]));
 }
 
 /// The attribute that says a type, and the value as text.

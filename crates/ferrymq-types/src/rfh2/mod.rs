@@ -9,7 +9,7 @@ mod folder;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::header::{HeaderError, put_text};
+use crate::header::{Fields, HeaderError, put_text};
 use crate::{MessageDescriptor, Properties, Property, ReasonCode};
 
 /// Headers that follow one another in front of one message. Beyond: 2334. A limit of our own.
@@ -58,36 +58,6 @@ impl Written {
     }
 }
 
-/// Reads numbers in either order of bytes, from bytes that may be anything.
-struct Reader<'a> {
-    rest: &'a [u8],
-    reversed: bool,
-}
-
-impl<'a> Reader<'a> {
-    fn bytes(&mut self, length: usize) -> Result<&'a [u8], HeaderError> {
-        let (head, rest) = self
-            .rest
-            .split_at_checked(length)
-            .ok_or(HeaderError::TooShort {
-                length: self.rest.len(),
-                needed: length,
-            })?;
-        self.rest = rest;
-        Ok(head)
-    }
-
-    fn u32(&mut self) -> Result<u32, HeaderError> {
-        let bytes = self.bytes(4)?;
-        let add = |n: u32, b: &u8| n << 8 | u32::from(*b);
-        Ok(if self.reversed {
-            bytes.iter().rev().fold(0, add)
-        } else {
-            bytes.iter().fold(0, add)
-        })
-    }
-}
-
 /// One header.
 struct Header {
     /// Folder texts, as text.
@@ -100,14 +70,14 @@ struct Header {
 }
 
 fn read_header(data: &[u8], encoding: u32) -> Result<Header, HeaderError> {
-    let reversed = match encoding & INTEGER_MASK {
-        INTEGER_NORMAL => false,
-        INTEGER_REVERSED => true,
+    let is_big_endian = match encoding & INTEGER_MASK {
+        INTEGER_NORMAL => true,
+        INTEGER_REVERSED => false,
         _ => return Err(HeaderError::Field("Encoding")),
     };
-    let mut fields = Reader {
+    let mut fields = Fields {
         rest: data,
-        reversed,
+        is_big_endian,
     };
     if fields.bytes(4)? != EYE_CATCHER || fields.u32()? != VERSION {
         return Err(HeaderError::NotThisHeader);
@@ -123,14 +93,14 @@ fn read_header(data: &[u8], encoding: u32) -> Result<Header, HeaderError> {
     let format = format.trim_end_matches(['\0', ' ']).to_owned();
     let flags = fields.u32()?;
     let names_ccsid = fields.u32()?;
-    let mut names = Reader {
+    let mut names = Fields {
         rest: fields.bytes(of_names)?,
-        reversed,
+        is_big_endian,
     };
     let mut folders = Vec::new();
     while !names.rest.is_empty() {
         let length = names.u32()? as usize;
-        folders.push(text_of(names.bytes(length)?, names_ccsid, reversed)?);
+        folders.push(text_of(names.bytes(length)?, names_ccsid, is_big_endian)?);
     }
     Ok(Header {
         folders,
@@ -145,7 +115,7 @@ fn read_header(data: &[u8], encoding: u32) -> Result<Header, HeaderError> {
 }
 
 /// A folder text as text.
-fn text_of(bytes: &[u8], ccsid: u32, reversed: bool) -> Result<String, HeaderError> {
+fn text_of(bytes: &[u8], ccsid: u32, is_big_endian: bool) -> Result<String, HeaderError> {
     let wrong = HeaderError::Field("NameValueData");
     if ccsid == MessageDescriptor::CCSID_UTF8 {
         return core::str::from_utf8(bytes)
@@ -160,10 +130,10 @@ fn text_of(bytes: &[u8], ccsid: u32, reversed: bool) -> Result<String, HeaderErr
         return Err(wrong);
     }
     let units = pairs.iter().map(|pair| {
-        if reversed {
-            u16::from_le_bytes(*pair)
-        } else {
+        if is_big_endian {
             u16::from_be_bytes(*pair)
+        } else {
+            u16::from_le_bytes(*pair)
         }
     });
     char::decode_utf16(units)
@@ -296,12 +266,7 @@ pub fn header_length(properties: &Properties) -> usize {
     if folders.is_empty() {
         return 0;
     }
-    let next = Written {
-        encoding: 0,
-        coded_character_set_id: 0,
-        format: String::new(),
-    };
-    write_header(&folders, 0, &next).len()
+    write_header(&folders, 0, &written_header()).len()
 }
 
 #[cfg(test)]

@@ -97,6 +97,27 @@ pub(crate) struct BenchArgs {
 
 impl BenchArgs {
     pub(crate) const DEFAULT_QUEUE: &str = "BENCH";
+
+    /// The default options, for one client of one queue.
+    pub(crate) fn of(queue: &str, size: usize, messages: u64) -> Self {
+        Self {
+            queue: QueueName::new(queue).expect("the benchmarks have valid names"),
+            clients: 1,
+            queues: 1,
+            size,
+            messages,
+            duration: None,
+            rate: None,
+            window: 64,
+            persistent: true,
+            nonpersistent: false,
+            syncpoint: None,
+            keys: None,
+            idle: Duration::from_secs(10),
+            verify: false,
+            csv: false,
+        }
+    }
 }
 
 #[derive(Debug, Args)]

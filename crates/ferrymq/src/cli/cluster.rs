@@ -20,7 +20,7 @@ pub(crate) enum ClusterCommand {
     /// Show a node's log level, or set it until the node restarts or receives SIGHUP
     LogLevel {
         /// The new level
-        #[arg(value_parser = ferrymq_qmgr::logging::LEVELS)]
+        #[arg(value_parser = ferrymq_runtime::logging::LEVELS)]
         level: Option<String>,
         /// Name or id of the node [default: the connected one]
         #[arg(long, value_name = "NODE", value_parser = clap::builder::NonEmptyStringValueParser::new())]

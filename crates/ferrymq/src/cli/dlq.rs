@@ -361,7 +361,13 @@ pub(crate) struct PurgeArgs {
 pub(crate) struct Undo {
     /// How long `dlq undo` can restore the messages; 0 deletes them permanently
     #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = parse::duration)]
-    pub(crate) undo_for: Duration,
+    undo_for: Duration,
+}
+
+impl Undo {
+    pub(crate) fn seconds(self) -> u32 {
+        u32::try_from(self.undo_for.as_secs()).unwrap_or(u32::MAX)
+    }
 }
 
 /// Which messages.

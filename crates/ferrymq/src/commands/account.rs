@@ -6,96 +6,61 @@ use ferrymq_client::admin_wire::{
     DescribeLogRequest, DescribeLogResponse, ListAccountRequest, ListAccountResponse,
 };
 use ferrymq_operations::{Operations as _, Transport as _, id_text, log_texts};
-use ferrymq_types::{ReasonCode, Timestamp};
+use ferrymq_types::ReasonCode;
 use serde::Serialize;
 
 use crate::cli::AccountArgs;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, since_ms};
+use crate::layout::{Table, document, given, or_dash, table, time};
 use crate::parse;
 
-/// An entry as JSON.
-#[derive(Debug, Serialize)]
-struct EntryDocument<'a> {
-    number: u64,
-    message_id: String,
-    from: &'a str,
-    to: Option<&'a str>,
-    reason: &'a str,
-    mqrc: Option<u32>,
-    mqrc_name: Option<&'static str>,
-    who: &'a str,
-    time: String,
-    /// Null if nothing is known of a cause.
-    cause_hash: Option<String>,
-    operation: Option<&'a str>,
-    detail: Option<&'a str>,
-}
-
-impl<'a> EntryDocument<'a> {
-    fn new(entry: &'a ListAccountResponse) -> Self {
-        let mqrc = (entry.reason_code != 0).then_some(entry.reason_code);
-        Self {
-            number: entry.number,
-            message_id: id_text(&entry.message_id),
-            from: &entry.from,
-            to: (!entry.to.is_empty()).then_some(entry.to.as_str()),
-            reason: &entry.reason,
-            mqrc,
-            mqrc_name: mqrc.and_then(|code| ReasonCode::new(code).name()),
-            who: &entry.who,
-            operation: Some(entry.operation.as_str()).filter(|id| !id.is_empty()),
-            detail: Some(entry.detail.as_str()).filter(|text| !text.is_empty()),
-            time: Timestamp::from_millis(entry.time_ms).to_string(),
-            cause_hash: (entry.cause_hash != 0).then(|| format!("{:016x}", entry.cause_hash)),
-        }
-    }
-
-    fn row(&self) -> Vec<String> {
-        let texts = log_texts(self.from, self.to.unwrap_or(""), self.detail.unwrap_or(""));
-        let [from, to, detail] = texts.map(|it| if it.is_empty() { "-" } else { it });
-        vec![
-            self.time.clone(),
-            self.message_id.clone(),
-            from.to_owned(),
-            to.to_owned(),
-            self.reason.to_owned(),
-            self.mqrc
-                .map_or_else(|| "-".to_owned(), |code| code.to_string()),
-            self.who.to_owned(),
-            self.operation.unwrap_or("-").to_owned(),
-            detail.to_owned(),
-        ]
+fn document(entry: &ListAccountResponse) -> impl Serialize {
+    let mqrc = (entry.reason_code != 0).then_some(entry.reason_code);
+    document! {
+        number: entry.number,
+        message_id: id_text(&entry.message_id),
+        from: &entry.from,
+        to: given(&entry.to),
+        reason: &entry.reason,
+        mqrc,
+        mqrc_name: mqrc.and_then(|code| ReasonCode::new(code).name()),
+        who: &entry.who,
+        time: time(entry.time_ms),
+        cause_hash: (entry.cause_hash != 0).then(|| format!("{:016x}", entry.cause_hash)),
+        operation: given(&entry.operation),
+        detail: given(&entry.detail),
     }
 }
 
-const HEADING: &[&str] = &[
-    "TIME",
-    "MESSAGE ID",
-    "FROM",
-    "TO",
-    "REASON",
-    "CODE",
-    "WHO",
-    "OPERATION",
-    "DETAIL",
-];
+fn table(entries: &[ListAccountResponse]) -> Table {
+    let entries = entries
+        .iter()
+        .map(|it| (it, log_texts(&it.from, &it.to, &it.detail)));
+    table!(entries, |(entry, [from, to, detail])| {
+        "TIME" => time(entry.time_ms),
+        "MESSAGE ID" => id_text(&entry.message_id),
+        "FROM" => or_dash(given(from)),
+        "TO" => or_dash(given(to)),
+        "REASON" => entry.reason,
+        "CODE" => or_dash((entry.reason_code != 0).then_some(entry.reason_code)),
+        "WHO" => entry.who,
+        "OPERATION" => or_dash(given(&entry.operation)),
+        "DETAIL" => or_dash(given(detail)),
+    })
+}
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Result<(), Failure> {
-    let since = args
-        .since
-        .map_or(Ok(Timestamp::ZERO), |since| since.at(now()));
-    let since = since.map_err(Failure::Usage)?;
-    let connected = invocation.connect(Retry::Yes).await?;
-    super::dlq::mention_other_members(invocation, &connected).await;
-    let admin = connected.client.admin();
+    let since_ms = since_ms(args.since)?.unwrap_or(0);
+    let connected = super::dlq::connect(invocation).await?;
+    let admin = connected.admin();
     let causes = match &args.cause {
         Some(cause) => cause_hashes(invocation, &connected, cause).await?,
         None => BTreeSet::new(),
     };
     let wanted = ListAccountRequest {
         queue_manager: connected.queue_manager(),
-        since_ms: since.as_millis(),
+        since_ms,
         message_id: args.id.clone(),
         // The node filters by one hash; several are filtered below.
         cause_hash: causes.first().copied().filter(|_| causes.len() == 1),
@@ -104,24 +69,22 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     };
     let mut entries = admin.stream(wanted).await?;
     let output = &mut invocation.output;
-    let mut rows = Vec::new();
+    let mut page = Vec::new();
     while let Some(entry) = entries.next().await? {
         if args.cause.is_some() && !causes.contains(&entry.cause_hash) {
             continue;
         }
-        let document = EntryDocument::new(&entry);
         if output.is_text() {
-            rows.push(document.row());
+            page.push(entry);
         } else {
-            output.record(&document)?;
+            output.record(&document(&entry))?;
         }
-        if rows.len() == 256 {
-            output.table(HEADING, &rows)?;
-            rows.clear();
+        if page.len() == 256 {
+            table(&std::mem::take(&mut page)).print(output)?;
         }
     }
-    if !rows.is_empty() {
-        output.table(HEADING, &rows)?;
+    if !page.is_empty() {
+        table(&page).print(output)?;
     }
     output.flush()?;
     if output.is_text() {
@@ -162,34 +125,15 @@ async fn cause_hashes(
 
 /// Where the log begins, so that a missing entry is not taken for proof that nothing happened.
 fn reach(log: &DescribeLogResponse) -> String {
-    let Some(oldest) = log
-        .categories
-        .iter()
-        .map(|category| category.oldest_ms)
-        .min()
-    else {
+    let categories = log.categories.iter();
+    let Some(oldest) = categories.clone().map(|it| it.oldest_ms).min() else {
         return "the log is empty".to_owned();
     };
-    if log
-        .categories
-        .iter()
-        .map(|category| category.entries)
-        .sum::<u64>()
-        < log.capacity
-    {
-        return format!("the log begins at {}", Timestamp::from_millis(oldest));
+    if categories.clone().map(|it| it.entries).sum::<u64>() < log.capacity {
+        return format!("the log begins at {}", time(oldest));
     }
-    let starts: Vec<String> = log
-        .categories
-        .iter()
-        .map(|category| {
-            format!(
-                "{} for {}",
-                Timestamp::from_millis(category.oldest_ms),
-                category.name
-            )
-        })
-        .collect();
+    let starts =
+        Vec::from_iter(categories.map(|it| format!("{} for {}", time(it.oldest_ms), it.name)));
     format!(
         "the log is full ({} entries, storage.message_log_entries) and begins at {}",
         log.capacity,
@@ -216,7 +160,7 @@ mod tests {
             time_ms: 0,
             ..ListAccountResponse::default()
         };
-        let json = serde_json::to_value(EntryDocument::new(&entry)).unwrap();
+        let json = serde_json::to_value(document(&entry)).unwrap();
         assert_eq!(json["message_id"], "01".repeat(24));
         assert_eq!(json["mqrc_name"], "MQRC_Q_FULL");
         assert_eq!(json["time"], "1970-01-01T00:00:00.000Z");
@@ -225,11 +169,8 @@ mod tests {
             reason_code: 0,
             ..entry
         };
-        let json = serde_json::to_value(EntryDocument::new(&gone)).unwrap();
+        let json = serde_json::to_value(document(&gone)).unwrap();
         assert!(json["to"].is_null() && json["mqrc"].is_null());
-        assert_eq!(
-            EntryDocument::new(&gone).row()[3..6],
-            ["-", "dead_lettered", "-"]
-        );
+        assert_eq!(table(&[gone]).rows[0][3..6], ["-", "dead_lettered", "-"]);
     }
 }

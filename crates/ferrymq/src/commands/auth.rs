@@ -7,25 +7,12 @@ mod users;
 use ferrymq_client::admin_wire::{DisplayedObject, ListUsersRequest};
 use ferrymq_mqsc::Command;
 use ferrymq_operations::Transport as _;
-use serde::Serialize;
 
 use crate::cli::{AuthCommand, ExplainArgs};
 use crate::commands::sugar::display;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
-
-#[derive(Debug, Serialize)]
-struct RightsDocument {
-    user: String,
-    /// `QUEUE ORDERS`, or `QMGR`.
-    object: String,
-    /// `PUT`, `GET` and so on; `NONE` is nothing.
-    authorities: Vec<String>,
-    /// The records that count.
-    records: Vec<String>,
-    /// Whether records decide: `AUTHREC` of the queue manager.
-    records_decide: bool,
-}
+use crate::layout::document;
 
 pub(crate) async fn run(invocation: &mut Invocation, command: AuthCommand) -> Result<(), Failure> {
     match command {
@@ -64,7 +51,7 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         None => (command.set("OBJTYPE", "QMGR"), "QMGR".to_owned()),
     };
     // Callers without a role may not list the users.
-    let users = connected.client.admin().call(ListUsersRequest {}).await;
+    let users = connected.admin().call(ListUsersRequest {}).await;
     let mut users = users.unwrap_or_default().users.into_iter();
     let account = users
         .find(|user| user.name == args.principal)
@@ -76,30 +63,16 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
     let shown = display(&connected, &object, command, 0).await?;
     let command = Command::starting("DISPLAY QMGR AUTHREC");
     let queue_manager = display(&connected, "QMGR", command, 0).await?;
-    let authorities = values(&shown, "AUTHLIST");
-    let document = RightsDocument {
-        user: args.principal,
-        object,
-        authorities: authorities
-            .iter()
-            .flat_map(|a| a.split(','))
-            .map(str::to_owned)
-            .collect(),
-        records: values(&shown, "FROM"),
-        records_decide: values(&queue_manager, "AUTHREC") == ["ENABLED"],
-    };
+    let (user, lists) = (args.principal, values(&shown, "AUTHLIST"));
+    let authorities = Vec::from_iter(lists.iter().flat_map(|list| list.split(',')));
+    let records = values(&shown, "FROM");
+    let records_decide = values(&queue_manager, "AUTHREC") == ["ENABLED"];
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&document);
+        return output.document(&document! { user, object, authorities, records, records_decide });
     }
-    let authorities = document.authorities.join(", ");
-    output.line(&format!(
-        "{} for {}: {authorities}",
-        document.user, document.object
-    ))?;
-    for record in &document.records {
-        output.line(&format!("  {record}"))?;
-    }
+    output.line(&format!("{user} for {object}: {}", authorities.join(", ")))?;
+    output.lines(records.iter().map(|record| format!("  {record}")))?;
     if !account.roles.is_empty() {
         output.line(&format!(
             "  in addition, the roles: {}",
@@ -107,7 +80,7 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         ))?;
     }
     output.remark("add --via CHANNEL to check the certificate, CHLAUTH and CONNAUTH too");
-    if !document.records_decide {
+    if !records_decide {
         output.remark("AUTHREC of the queue manager is not ENABLED: every admitted client has full application access");
     }
     Ok(())

@@ -2,20 +2,19 @@
 
 use std::path::Path;
 
-use ferrymq_client::admin_wire::{
-    CreateBackupResponse, CreateClusterBackupRequest, DescribeBackupRequest,
-};
-use ferrymq_operations::{Operations as _, Transport as _};
-use ferrymq_qmgr::{
+use ferrymq_client::admin_wire::{CreateClusterBackupRequest, DescribeBackupRequest};
+use ferrymq_cluster::backup::{
     BackupError, BackupReport, Cut, Freshness, Manifest, list_backups, restore_backup,
     verify_backup,
 };
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_types::Timestamp;
 use serde::Serialize;
 
 use crate::cli::BackupCommand;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{document, time};
 use crate::output::plural;
 
 #[derive(Debug, Serialize)]
@@ -40,20 +39,6 @@ struct FreshnessDocument {
     /// Only a command that reads the backup knows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     cut: Option<Cut>,
-}
-
-#[derive(Debug, Serialize)]
-struct ClusterDocument<'a> {
-    parts: Vec<PartDocument<'a>>,
-    paused_ms: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct PartDocument<'a> {
-    node: &'a str,
-    directory: &'a str,
-    qmgrs: &'a [String],
-    bytes: u64,
 }
 
 /// A replica, or the definitions.
@@ -132,23 +117,6 @@ impl FreshnessDocument {
     }
 }
 
-/// A line of `backup list`.
-#[derive(Debug, Serialize)]
-struct ListedDocument<'a> {
-    directory: String,
-    node: Option<&'a str>,
-    cluster: Option<&'a str>,
-    version: Option<&'a str>,
-    begun: Option<String>,
-    stores: Vec<StoreDocument>,
-    files: Option<u64>,
-    bytes: Option<u64>,
-    /// Why it is no backup that can be restored.
-    problem: Option<String>,
-    #[serde(flatten)]
-    freshness: FreshnessDocument,
-}
-
 #[derive(Debug, Serialize)]
 struct StoreDocument {
     qmgr: String,
@@ -207,28 +175,32 @@ fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
     let backups = list_backups(directory)?;
     let output = &mut invocation.output;
     for backup in &backups {
-        let manifest = backup.manifest.as_ref();
-        let known = manifest.ok();
+        let (directory, manifest) = (
+            backup.directory.display().to_string(),
+            backup.manifest.as_ref(),
+        );
         let freshness = FreshnessDocument::read(&backup.directory);
-        let document = ListedDocument {
-            directory: backup.directory.display().to_string(),
-            node: known.map(|m| m.node.as_str()),
-            cluster: known.map(|m| m.cluster.as_str()),
-            version: known.map(|m| m.version.as_str()),
-            begun: known.map(|m| Timestamp::from_millis(m.begun_ms).to_string()),
-            stores: known.map(stores_of).unwrap_or_default(),
-            files: known.map(|m| m.files.len() as u64),
-            bytes: known.map(Manifest::bytes),
-            problem: manifest
-                .err()
-                .or(freshness.as_ref().err())
-                .map(ToString::to_string),
-            freshness: freshness.unwrap_or_default(),
-        };
-        if output.is_text() {
-            output.line(&listed_line(&document))?;
-        } else {
-            output.record(&document)?;
+        let problem = manifest.err().or(freshness.as_ref().err());
+        let problem = problem.map(ToString::to_string);
+        let (known, freshness) = (manifest.ok(), freshness.unwrap_or_default());
+        if !output.is_text() {
+            output.record(&document! {
+                directory,
+                node: known.map(|it| &it.node),
+                cluster: known.map(|it| &it.cluster),
+                version: known.map(|it| &it.version),
+                begun: known.map(|it| time(it.begun_ms)),
+                stores: known.map(stores_of).unwrap_or_default(),
+                files: known.map(|it| it.files.len()),
+                bytes: known.map(Manifest::bytes),
+                problem,
+                #[serde(flatten)]
+                freshness,
+            })?;
+        } else if let Some(problem) = problem {
+            output.line(&format!("{directory}: NOT WHOLE: {problem}"))?;
+        } else if let Some(manifest) = known {
+            output.line(&format!("{directory}: {}", summary(manifest, &freshness)))?;
         }
     }
     if backups.is_empty() {
@@ -240,29 +212,22 @@ fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-fn listed_line(backup: &ListedDocument<'_>) -> String {
-    if let Some(problem) = &backup.problem {
-        return format!("{}: NOT WHOLE: {problem}", backup.directory);
-    }
-    let stores = backup.stores.iter();
-    let stores = stores.map(|s| format!("{} up to position {}", s.qmgr, s.position));
-    let remark = match backup.freshness.current {
-        Some(false) => format!(", {NOT_CURRENT}"),
-        Some(true) | None => backup
-            .freshness
-            .cut_text()
-            .map(|cut| format!(", {cut}"))
-            .unwrap_or_default(),
+fn summary(manifest: &Manifest, freshness: &FreshnessDocument) -> String {
+    let stores = manifest.stores.iter();
+    let stores = stores.map(|it| format!("{} up to position {}", it.qmgr, it.position));
+    let remark = match freshness.current {
+        Some(false) => Some(NOT_CURRENT.to_owned()),
+        Some(true) | None => freshness.cut_text(),
     };
     format!(
-        "{}: {}, node {} of cluster {}, {}, {} files, {} bytes{remark}",
-        backup.directory,
-        backup.begun.as_deref().unwrap_or_default(),
-        backup.node.unwrap_or_default(),
-        backup.cluster.unwrap_or_default(),
+        "{}, node {} of cluster {}, {}, {} files, {} bytes{}",
+        time(manifest.begun_ms),
+        manifest.node,
+        manifest.cluster,
         stores.collect::<Vec<_>>().join(", "),
-        backup.files.unwrap_or(0),
-        backup.bytes.unwrap_or(0),
+        manifest.files.len(),
+        manifest.bytes(),
+        remark.map(|it| format!(", {it}")).unwrap_or_default()
     )
 }
 
@@ -278,7 +243,7 @@ async fn create_for_cluster(invocation: &mut Invocation, directory: &str) -> Res
     let connected = invocation.connect(Retry::No).await?;
     let directory = directory.to_owned();
     let request = CreateClusterBackupRequest { directory };
-    let made = connected.client.admin().call(request).await?;
+    let made = connected.admin().call(request).await?;
     let output = &mut invocation.output;
     let mut parts = Vec::new();
     for part in &made.parts {
@@ -288,24 +253,19 @@ async fn create_for_cluster(invocation: &mut Invocation, directory: &str) -> Res
             let contents = [qmgrs, &["definitions".to_owned()]].concat().join(", ");
             output.line(&format!("{directory} on {node}: {contents}; {bytes} bytes"))?;
         }
-        parts.push(PartDocument {
-            node,
-            directory,
-            qmgrs,
-            bytes,
-        });
+        parts.push(document! { node, directory, qmgrs, bytes });
     }
     let paused_ms = made.paused_ms;
     let summary = format!(
         "complete: a consistent cut of all queue managers in {}; channels paused for {paused_ms} ms",
         plural(parts.len(), "part")
     );
-    output.answer(&summary, &ClusterDocument { parts, paused_ms })
+    output.answer(&summary, &document! { parts, paused_ms })
 }
 
 async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     let made = admin.create_backup(&directory).await?;
     let request = DescribeBackupRequest {
         directory: directory.clone(),
@@ -317,18 +277,11 @@ async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Fa
     });
     let freshness = FreshnessDocument::new(copies.collect());
     let result = freshness.check();
-    let CreateBackupResponse {
-        stores,
-        files,
-        bytes,
-    } = made;
-    let stores: Vec<StoreDocument> = stores
-        .into_iter()
-        .map(|store| StoreDocument {
-            qmgr: store.queue_manager,
-            position: store.position,
-        })
-        .collect();
+    let (files, bytes) = (made.files, made.bytes);
+    let stores = Vec::from_iter(made.stores.into_iter().map(|store| StoreDocument {
+        qmgr: store.queue_manager,
+        position: store.position,
+    }));
     let output = &mut invocation.output;
     if !output.is_text() {
         output.document(&BackupDocument {

@@ -7,7 +7,7 @@ use super::lines;
 use crate::cli::BrowseArgs;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
-use crate::message::{Decoding, MessageDocument, Place, ROW_HEADING, hexadecimal, row};
+use crate::message::{Decoding, Place, ROW_HEADING, document, hexadecimal, row};
 
 /// Rows that are written out at once: columns fit these rows.
 const ROWS: usize = 256;
@@ -69,7 +69,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
                 position: Some(found.position),
                 held: None,
             };
-            output.record(&MessageDocument::new(place, &message, Decoding::Readable))?;
+            output.record(&document(place, &message, Decoding::Readable))?;
         } else if args.lines {
             lines::write(output, &message)?;
         } else if args.hex {

@@ -15,24 +15,13 @@ use serde_json::{Value, json};
 use super::jms_url::failover_url;
 use crate::cli::CcdtCommand;
 use crate::context::effective;
-use crate::failure::Failure;
+use crate::failure::{Failure, cannot};
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{or_dash, table};
 use crate::output::{Output, plural};
 
 /// Addresses that `test` connects to at once.
 const PROBES_MAX: usize = 32;
-
-const HEADING: [&str; 9] = [
-    "QMGR",
-    "CHANNEL",
-    "ADDRESS",
-    "WEIGHT",
-    "AFFINITY",
-    "RECONNECT",
-    "TLS",
-    "PEER",
-    "STATUS",
-];
 
 pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Result<(), Failure> {
     match command {
@@ -47,14 +36,8 @@ pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Re
             out,
             replace_ciphers,
         } => {
-            let source = source(invocation, table)?;
-            convert(
-                &source,
-                out.as_deref(),
-                replace_ciphers,
-                &mut invocation.output,
-            )
-            .await
+            let (source, out) = (source(invocation, table)?, out.as_deref());
+            convert(&source, out, replace_ciphers, &mut invocation.output).await
         }
         CcdtCommand::Validate { table } => {
             validate(&source(invocation, table)?, &mut invocation.output).await
@@ -69,17 +52,10 @@ pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Re
 
 /// The table of this command. An argument counts as `--ccdt`.
 fn source(invocation: &mut Invocation, argument: Option<String>) -> Result<CcdtSource, Failure> {
-    let Invocation {
-        options,
-        environment,
-        ..
-    } = invocation;
+    let (options, environment) = (&mut invocation.options, &invocation.environment);
     options.ccdt = argument.or(options.ccdt.take());
-    match effective(options, environment)?
-        .settings
-        .without_secrets(environment)?
-        .route
-    {
+    let settings = effective(options, environment)?.settings;
+    match settings.without_secrets(environment)?.route {
         Route::Ccdt(source) => Ok(source),
         other => Err(Failure::Usage(format!(
             "no CCDT is in use (commands connect to {other}); give its file or URL"
@@ -178,8 +154,7 @@ fn write(
     let Some(path) = out else {
         return output.exact(text.trim_end());
     };
-    replace(path, text.trim_end())
-        .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
+    replace(path, text.trim_end()).map_err(cannot("write", path))?;
     summary["file"] = json!(path.to_string_lossy());
     summary["entries"] = json!(table.entries().len());
     output.answer(
@@ -288,31 +263,24 @@ impl Row {
                 .map(|problem| format!("unusable: {}", problem.text)),
         }
     }
-
-    fn cells(self) -> Vec<String> {
-        let optional = [self.cipher_spec, self.peer_name, self.status]
-            .map(|cell| cell.unwrap_or_else(|| "-".to_owned()));
-        let cells = [
-            self.qmgr,
-            self.channel,
-            self.addresses.join(","),
-            self.weight.to_string(),
-            self.affinity.to_owned(),
-            self.reconnect.to_owned(),
-        ];
-        cells.into_iter().chain(optional).collect()
-    }
 }
 
 fn print(rows: Vec<Row>, output: &mut Output) -> Result<(), Failure> {
-    if output.is_text() {
-        output.table(
-            &HEADING,
-            &rows.into_iter().map(Row::cells).collect::<Vec<_>>(),
-        )
-    } else {
-        output.document(&rows)
+    if !output.is_text() {
+        return output.document(&rows);
     }
+    let table = table!(rows, |row| {
+        "QMGR" => row.qmgr,
+        "CHANNEL" => row.channel,
+        "ADDRESS" => row.addresses.join(","),
+        "WEIGHT" => row.weight,
+        "AFFINITY" => row.affinity,
+        "RECONNECT" => row.reconnect,
+        "TLS" => or_dash(row.cipher_spec),
+        "PEER" => or_dash(row.peer_name),
+        "STATUS" => or_dash(row.status),
+    });
+    table.print(output)
 }
 
 async fn show(source: &CcdtSource, invocation: &mut Invocation) -> Result<(), Failure> {
@@ -329,16 +297,8 @@ async fn show(source: &CcdtSource, invocation: &mut Invocation) -> Result<(), Fa
     }
     let matches =
         |entry: &&Entry| wanted.is_none_or(|wanted| wanted.entry_name() == entry.queue_manager);
-    print(
-        loaded
-            .table()
-            .entries()
-            .iter()
-            .filter(matches)
-            .map(Row::of)
-            .collect(),
-        &mut invocation.output,
-    )
+    let entries = loaded.table().entries().iter().filter(matches);
+    print(entries.map(Row::of).collect(), &mut invocation.output)
 }
 
 async fn test(invocation: &mut Invocation, dry_run: bool) -> Result<(), Failure> {

@@ -2,28 +2,21 @@
 
 mod inspect;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use ferrymq_tls::TlsError;
 use ferrymq_tls::authority::{
     AUTHORITY_DAYS_DEFAULT, Authority, CertificatePaths, Issued, LEAF_DAYS_DEFAULT, Validity,
     parse_subject,
 };
-use serde::Serialize;
 
 use crate::cli::{CertCommand, LeafArgs};
-use crate::failure::Failure;
+use crate::failure::{Failure, cannot};
 use crate::invocation::{Invocation, now};
+use crate::layout::document;
 
 /// The files of the authority in its directory: `ca.crt`, `ca.key`.
 const AUTHORITY_NAME: &str = "ca";
-
-#[derive(Debug, Serialize)]
-struct CertificateDocument {
-    certificate: PathBuf,
-    key: PathBuf,
-    subject: String,
-}
 
 impl From<TlsError> for Failure {
     fn from(error: TlsError) -> Self {
@@ -33,41 +26,27 @@ impl From<TlsError> for Failure {
 }
 
 pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(), Failure> {
+    let validity = Validity::days(now(), LEAF_DAYS_DEFAULT);
     let (issued, paths, dn) = match command {
         CertCommand::Inspect { file } => return inspect::inspect(invocation, file),
         CertCommand::MatchPeer { peer } => return inspect::match_peer(invocation, peer),
         CertCommand::Ca { dn, dir } => {
-            create_directory(&dir)?;
             let validity = Validity::days(now(), AUTHORITY_DAYS_DEFAULT);
             let issued = Authority::create(&parse_subject(&dn)?, validity)?;
-            (
-                issued,
-                CertificatePaths::in_directory(&dir, AUTHORITY_NAME),
-                dn,
-            )
+            let paths = CertificatePaths::in_directory(&dir, AUTHORITY_NAME);
+            (issued, paths, dn)
         }
         CertCommand::Server { leaf, san } => {
-            let issued = authority(&leaf)?.issue_server(
-                &parse_subject(&leaf.dn)?,
-                &san,
-                Validity::days(now(), LEAF_DAYS_DEFAULT),
-            )?;
+            let issued =
+                authority(&leaf)?.issue_server(&parse_subject(&leaf.dn)?, &san, validity)?;
             (issued, paths(&leaf, "server"), leaf.dn)
         }
         CertCommand::Client { leaf } => {
-            let issued = authority(&leaf)?.issue_client(
-                &parse_subject(&leaf.dn)?,
-                Validity::days(now(), LEAF_DAYS_DEFAULT),
-            )?;
+            let issued = authority(&leaf)?.issue_client(&parse_subject(&leaf.dn)?, validity)?;
             (issued, paths(&leaf, "client"), leaf.dn)
         }
     };
     write(invocation, &issued, paths, dn)
-}
-
-fn create_directory(directory: &Path) -> Result<(), Failure> {
-    std::fs::create_dir_all(directory)
-        .map_err(|error| Failure::System(format!("cannot create {}: {error}", directory.display())))
 }
 
 fn authority(leaf: &LeafArgs) -> Result<Authority, Failure> {
@@ -102,7 +81,7 @@ fn write(
     subject: String,
 ) -> Result<(), Failure> {
     if let Some(directory) = paths.certificate.parent() {
-        create_directory(directory)?;
+        std::fs::create_dir_all(directory).map_err(cannot("create", directory))?;
     }
     issued.write(&paths)?;
     let CertificatePaths { certificate, key } = paths;
@@ -110,10 +89,8 @@ fn write(
         invocation.output.line(&certificate.display().to_string())?;
         invocation.output.line(&key.display().to_string())
     } else {
-        invocation.output.document(&CertificateDocument {
-            certificate,
-            key,
-            subject,
-        })
+        invocation
+            .output
+            .document(&document! { certificate, key, subject })
     }
 }

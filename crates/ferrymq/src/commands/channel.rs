@@ -12,6 +12,7 @@ use crate::commands::holds::Hold;
 use crate::commands::sugar::{all, change, display, value};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::table;
 
 /// A channel as JSON.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -24,14 +25,6 @@ struct ChannelDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     hold: Option<Hold>,
 }
-
-const HEADING: &[&str] = &[
-    "CHANNEL",
-    "TYPE",
-    "CONNECTION",
-    "TRANSMISSION QUEUE",
-    "STATUS",
-];
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -61,9 +54,14 @@ async fn list(invocation: &mut Invocation, connected: &Connected) -> Result<(), 
     if !output.is_text() {
         return output.document(&channels);
     }
-    let row = |c: ChannelDocument| vec![c.channel, c.chltype, c.conname, c.xmitq, c.status];
-    let rows: Vec<Vec<String>> = channels.into_iter().map(row).collect();
-    output.table(HEADING, &rows)?;
+    let table = table!(channels, |it| {
+        "CHANNEL" => it.channel,
+        "TYPE" => it.chltype,
+        "CONNECTION" => it.conname,
+        "TRANSMISSION QUEUE" => it.xmitq,
+        "STATUS" => it.status,
+    });
+    table.print(output)?;
     output.flush()?;
     for hold in running.iter().filter_map(Hold::of) {
         output.remark(&hold.to_string());

@@ -8,84 +8,27 @@ mod repair;
 mod uniform_member;
 mod upgrade;
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use ferrymq_client::admin_wire::{
-    CreateJoinTokenRequest, CreateSnapshotRequest, DrainNodeRequest, ListMembersResponse, Member,
-    RemoveMemberRequest, ReplicaSet,
+    CreateJoinTokenRequest, CreateSnapshotRequest, DrainNodeRequest, Member, RemoveMemberRequest,
+    ReplicaSet,
 };
+use ferrymq_metadata::{JOIN_TOKEN_BYTES_MAX, Joined};
+use ferrymq_node::JoinOptions;
 use ferrymq_operations::{Operations as _, Transport as _};
-use ferrymq_qmgr::config::NodeConfig;
-use ferrymq_qmgr::{JOIN_TOKEN_BYTES_MAX, JoinOptions, Joined};
-use serde::Serialize;
+use ferrymq_runtime::config::NodeConfig;
 use tempfile::NamedTempFile;
 
 use crate::cli::{ClusterCommand, LeaderCommand, NodeArgs};
 use crate::commands::sugar::attribute;
-use crate::failure::Failure;
+use crate::failure::{Failure, cannot};
 use crate::input;
 use crate::invocation::{Invocation, Retry};
-
-#[derive(Debug, Serialize)]
-struct MembersDocument<'a> {
-    node_id: u64,
-    term: u64,
-    applied_index: u64,
-    committed_index: u64,
-    quorum: bool,
-    removed: bool,
-    members: Vec<MemberDocument<'a>>,
-}
-
-#[derive(Debug, Serialize)]
-struct MemberDocument<'a> {
-    id: u64,
-    name: &'a str,
-    peer_address: &'a str,
-    role: &'a str,
-    voter: bool,
-    matched_index: u64,
-    applied_index: u64,
-    problem: Option<&'a str>,
-    qmgrs: &'a [String],
-    replicas: Vec<&'a str>,
-    release: Option<&'a String>,
-}
-
-impl<'a> MembersDocument<'a> {
-    fn new(
-        members: &'a ListMembersResponse,
-        sets: &'a [ReplicaSet],
-        releases: &'a BTreeMap<u64, String>,
-    ) -> Self {
-        let member = |m: &'a Member| MemberDocument {
-            id: m.id,
-            name: &m.name,
-            peer_address: &m.peer_address,
-            role: &m.role,
-            voter: m.voter,
-            matched_index: m.matched_index,
-            applied_index: m.applied_index,
-            problem: Some(m.problem.as_str()).filter(|p| !p.is_empty()),
-            qmgrs: &m.queue_managers,
-            replicas: replicas_on(m, sets),
-            release: releases.get(&m.id),
-        };
-        Self {
-            node_id: members.node_id,
-            term: members.term,
-            applied_index: members.applied_index,
-            committed_index: members.committed_index,
-            quorum: members.quorum,
-            removed: members.removed,
-            members: members.members.iter().map(member).collect(),
-        }
-    }
-}
+use crate::layout::{document, given, or_dash, table};
 
 /// The queue managers that have, or are to have, a replica on a member.
 fn replicas_on<'a>(member: &Member, sets: &'a [ReplicaSet]) -> Vec<&'a str> {
@@ -94,8 +37,6 @@ fn replicas_on<'a>(member: &Member, sets: &'a [ReplicaSet]) -> Vec<&'a str> {
         .map(|set| set.queue_manager.as_str())
         .collect()
 }
-
-const HEADING: &[&str] = &["ID", "NAME", "ADDRESS", "ROLE", "MATCHED", "QUEUE MANAGERS"];
 
 /// Runs one of the commands.
 pub(crate) async fn run(
@@ -119,7 +60,7 @@ pub(crate) async fn run(
         } => {
             let node = NodeConfig::load(&config)?;
             super::data_owner::warn_if_root(invocation, &node.node.data_dir);
-            let first = ferrymq_qmgr::init(&node, address)?;
+            let first = ferrymq_node::init(&node, address)?;
             if node.auth.admin_peers.is_empty() {
                 invocation.output.remark(
                     "warning: auth.admin_peers is empty, so nobody can run MQSC or create a join token; add the subject of an administrator's certificate",
@@ -168,50 +109,21 @@ pub(crate) async fn run(
         } => recover::run(invocation, &config, discard_later_data).await,
         ClusterCommand::Leader(LeaderCommand::Transfer { node }) => {
             let connected = invocation.connect(Retry::No).await?;
-            let admin = connected.client.admin();
+            let admin = connected.admin();
             let leader = admin.transfer_leadership(&node.unwrap_or_default()).await?;
             let text = format!("node {leader} is the leader");
             invocation
                 .output
-                .answer(&text, &NodeDocument { node_id: leader })
+                .answer(&text, &document! { node_id: leader })
         }
         ClusterCommand::Snapshot => {
             let connected = invocation.connect(Retry::No).await?;
-            let admin = connected.client.admin();
+            let admin = connected.admin();
             let index = admin.call(CreateSnapshotRequest {}).await?.index;
             let text = format!("the snapshot has the definitions up to log entry {index}");
-            invocation.output.answer(&text, &SnapshotDocument { index })
+            invocation.output.answer(&text, &document! { index })
         }
     }
-}
-
-#[derive(Debug, Serialize)]
-struct NodeDocument {
-    node_id: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct SnapshotDocument {
-    index: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct TokenDocument {
-    /// Where it was written; the token itself otherwise.
-    file: Option<PathBuf>,
-    token: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct JoinedDocument {
-    cluster: String,
-    node_id: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct LeftDocument {
-    node_id: u64,
-    qmgrs: Vec<String>,
 }
 
 async fn token(
@@ -224,25 +136,15 @@ async fn token(
     let file = out.map(|path| stage_secret_file(path).map(|file| (path, file)));
     let file = file.transpose()?;
     let connected = invocation.connect(Retry::No).await?;
-    let made = create_token(&connected.client, valid, replace.unwrap_or_default()).await;
+    let token = create_token(&connected.client, valid, replace.unwrap_or_default()).await?;
+    let document = document! { file: out, token: out.is_none().then_some(&token) };
     let Some((path, mut file)) = file else {
-        let token = made?;
-        let document = TokenDocument {
-            file: None,
-            token: Some(token.clone()),
-        };
         return invocation.output.answer(&token, &document);
     };
-    writeln!(file, "{}", made?)
+    writeln!(file, "{token}")
         .and_then(|()| file.persist_noclobber(path)?.sync_all())
-        .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
-    let document = TokenDocument {
-        file: Some(path.to_owned()),
-        token: None,
-    };
-    invocation
-        .output
-        .answer(&path.display().to_string(), &document)
+        .map_err(cannot("write", path))?;
+    invocation.output.answer(&path.to_string_lossy(), &document)
 }
 
 /// A private temporary file beside `path`, which must not exist. It is removed unless it is persisted.
@@ -284,7 +186,7 @@ async fn join(
     let node = NodeConfig::load(config)?;
     let token = read_token(token_file).await?;
     super::data_owner::warn_if_root(invocation, &node.node.data_dir);
-    let joined = ferrymq_qmgr::join(&node, &token, options).await?;
+    let joined = ferrymq_node::join(&node, &token, options).await?;
     say_who(invocation, &node, config, &joined)
 }
 
@@ -297,7 +199,7 @@ async fn join_unattended(
 ) -> Result<(), Failure> {
     const TOKEN_LIFETIME: Duration = Duration::from_secs(60);
     let node = NodeConfig::load(config)?;
-    let (name, is_new) = (&node.node.name, ferrymq_qmgr::is_new_node(&node));
+    let (name, is_new) = (&node.node.name, ferrymq_node::is_new_node(&node));
     if is_new && token_file.is_file() {
         return join(invocation, config, token_file, options).await;
     }
@@ -316,7 +218,7 @@ async fn join_unattended(
         )));
     }
     let token = create_token(&client, TOKEN_LIFETIME, String::new()).await?;
-    let joined = ferrymq_qmgr::join(&node, &token, options).await?;
+    let joined = ferrymq_node::join(&node, &token, options).await?;
     say_who(invocation, &node, config, &joined)
 }
 
@@ -327,10 +229,7 @@ fn say_who(
     config: &Path,
     joined: &Joined,
 ) -> Result<(), Failure> {
-    let document = JoinedDocument {
-        cluster: joined.cluster.clone(),
-        node_id: joined.node,
-    };
+    let document = document! { cluster: &joined.cluster, node_id: joined.node };
     let text = format!(
         "{} is node {} of cluster {}; start it: ferrymq serve --config {}",
         node.node.name,
@@ -391,7 +290,7 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     let request = RemoveMemberRequest {
         member: node.to_owned(),
     };
-    let left = connected.client.admin().call(request).await?;
+    let left = connected.admin().call(request).await?;
     if !left.queue_managers.is_empty() {
         invocation.output.remark(&format!(
             "{} refuses new messages there and can still be drained; to move it, add it to \
@@ -399,49 +298,59 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
             left.queue_managers.join(", ")
         ));
     }
-    let document = LeftDocument {
-        node_id: left.node_id,
-        qmgrs: left.queue_managers,
-    };
+    let document = document! { node_id: left.node_id, qmgrs: &left.queue_managers };
     let text = format!("node {} is no longer part of the cluster", left.node_id);
     invocation.output.answer(&text, &document)
 }
 
 async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let members = connected.client.admin().members().await?;
-    let sets = connected.client.admin().replica_sets("").await?;
-    let releases = connected.client.admin().releases().await?;
+    let members = connected.admin().members().await?;
+    let sets = connected.admin().replica_sets("").await?;
+    let releases = connected.admin().releases().await?;
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&MembersDocument::new(&members, &sets, &releases));
+        let nodes = members.members.iter().map(|member| {
+            document! {
+                id: member.id,
+                name: &member.name,
+                peer_address: &member.peer_address,
+                role: &member.role,
+                voter: member.voter,
+                matched_index: member.matched_index,
+                applied_index: member.applied_index,
+                problem: given(&member.problem),
+                qmgrs: &member.queue_managers,
+                replicas: replicas_on(member, &sets),
+                release: releases.get(&member.id),
+            }
+        });
+        return output.document(&document! {
+            node_id: members.node_id,
+            term: members.term,
+            applied_index: members.applied_index,
+            committed_index: members.committed_index,
+            quorum: members.quorum,
+            removed: members.removed,
+            members: Vec::from_iter(nodes),
+        });
     }
-    let replicated = !sets.is_empty();
-    let mut heading = HEADING.to_vec();
-    heading.extend(replicated.then_some("REPLICAS"));
+    let release = |member: &Member| or_dash(releases.get(&member.id));
+    let table = table!(&members.members, |member| {
+        "ID" => member.id,
+        "NAME" => member.name,
+        "ADDRESS" => member.peer_address,
+        "ROLE" => member.role,
+        // Only the leader knows it.
+        "MATCHED" => or_dash((member.matched_index != 0).then_some(member.matched_index)),
+        "QUEUE MANAGERS" => member.queue_managers.join(","),
+        "REPLICAS" => replicas_on(member, &sets).join(","),
+        "RELEASE" => release(member),
+    });
+    let table = table.optional("REPLICAS", !sets.is_empty());
     // Scripts rely on the end of a row, where the number of columns varies.
     let has_column = output.is_terminal();
-    heading.extend(has_column.then_some("RELEASE"));
-    let release = |m: &Member| releases.get(&m.id).map_or("-", String::as_str);
-    let row = |m: &Member| {
-        let mut cells = vec![
-            m.id.to_string(),
-            m.name.clone(),
-            m.peer_address.clone(),
-            m.role.clone(),
-            // Only the leader knows it.
-            match m.matched_index {
-                0 => "-".to_owned(),
-                index => index.to_string(),
-            },
-            m.queue_managers.join(","),
-        ];
-        cells.extend(replicated.then(|| replicas_on(m, &sets).join(",")));
-        cells.extend(has_column.then(|| release(m).to_owned()));
-        cells
-    };
-    let rows: Vec<Vec<String>> = members.members.iter().map(row).collect();
-    output.table(&heading, &rows)?;
+    table.optional("RELEASE", has_column).print(output)?;
     if !has_column {
         let each = members
             .members

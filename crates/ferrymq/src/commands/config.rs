@@ -5,6 +5,7 @@ mod import;
 
 use std::path::Path;
 
+use ferrymq_client::admin_wire::ConfiguredScript;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::export_portable;
 use ferrymq_operations::Operations as _;
@@ -18,6 +19,7 @@ use crate::cli::{ConfigCommand, PlanArgs};
 use crate::commands::sugar::{has_cluster_topics, unexported_queues};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::{document, given};
 use crate::output::plural;
 use crate::text_input::read_text;
 
@@ -48,7 +50,7 @@ pub(crate) async fn run(
 /// The definitions as MQSC, and their version.
 pub(super) async fn exported(connected: &Connected) -> Result<(Vec<String>, u64), Failure> {
     let queue_manager = connected.queue_manager();
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     Ok(admin.export_definitions(&queue_manager).await?)
 }
 
@@ -70,78 +72,48 @@ fn read(path: &Path) -> Result<Vec<ScriptCommand>, Failure> {
     Ok(read_script(&read_text(path, Syntax::Script)?))
 }
 
-/// A script that was run at the start, as JSON.
-#[derive(Debug, Serialize)]
-struct ScriptDocument<'a> {
-    path: &'a str,
-    commands: u64,
-    failed: u64,
-    /// Why it could not be read.
-    unreadable: Option<&'a str>,
-    failures: Vec<FailureDocument<'a>>,
-}
-
-#[derive(Debug, Serialize)]
-struct FailureDocument<'a> {
-    line: u64,
-    command: &'a str,
-    answer: &'a [String],
+fn script_document(script: &ConfiguredScript) -> impl Serialize {
+    let failures = script.failures.iter();
+    let failures =
+        failures.map(|it| document! { line: it.line, command: &it.command, answer: &it.answer });
+    document! {
+        path: &script.path,
+        commands: script.commands,
+        failed: script.failed,
+        unreadable: given(&script.unreadable),
+        failures: Vec::from_iter(failures),
+    }
 }
 
 async fn autoconfig(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     let scripts = admin.autoconfig(&connected.queue_manager()).await?;
-    let documents = scripts.iter().map(|script| ScriptDocument {
-        path: &script.path,
-        commands: script.commands,
-        failed: script.failed,
-        unreadable: Some(script.unreadable.as_str()).filter(|why| !why.is_empty()),
-        failures: script
-            .failures
-            .iter()
-            .map(|failed| FailureDocument {
-                line: failed.line,
-                command: &failed.command,
-                answer: &failed.answer,
-            })
-            .collect(),
-    });
-    let documents: Vec<_> = documents.collect();
     let output = &mut invocation.output;
     if output.is_text() {
-        for script in &documents {
-            let path = script.path;
-            match script.unreadable {
-                Some(why) => output.line(&format!("{path}: cannot be read: {why}"))?,
-                None => output.line(&format!(
-                    "{path}: {}, {} failed",
-                    plural(script.commands, "command"),
-                    script.failed
-                ))?,
-            }
+        for script in &scripts {
+            let (path, commands) = (&script.path, plural(script.commands, "command"));
+            output.line(&match given(&script.unreadable) {
+                Some(why) => format!("{path}: cannot be read: {why}"),
+                None => format!("{path}: {commands}, {} failed", script.failed),
+            })?;
             for failed in &script.failures {
                 let answer = failed.answer.join(" ");
                 output.line(&format!("{:>6}  {}: {answer}", failed.line, failed.command))?;
             }
         }
     } else {
-        output.document(&documents)?;
+        output.document(&Vec::from_iter(scripts.iter().map(script_document)))?;
     }
-    let is_wrong = |script: &ScriptDocument<'_>| script.failed > 0 || script.unreadable.is_some();
-    if documents.iter().any(is_wrong) {
+    let is_wrong = |it: &ConfiguredScript| it.failed > 0 || !it.unreadable.is_empty();
+    if scripts.iter().any(is_wrong) {
         return Err(Failure::SomeCommandsFailed);
     }
-    if documents.is_empty() {
+    if scripts.is_empty() {
         let text = "no startup script (autoconfig.mqsc) has finished on this node since it started";
         return Err(Failure::NothingThere(text.to_owned()));
     }
     Ok(())
-}
-
-#[derive(Debug, Serialize)]
-struct ExportDocument {
-    lines: Vec<String>,
 }
 
 async fn export(invocation: &mut Invocation, portable: bool) -> Result<(), Failure> {
@@ -153,7 +125,7 @@ async fn export(invocation: &mut Invocation, portable: bool) -> Result<(), Failu
     };
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&ExportDocument { lines });
+        return output.document(&document! { lines });
     }
     // To be applied elsewhere: every character counts.
     lines.iter().try_for_each(|line| output.exact(line))
@@ -186,22 +158,6 @@ impl LineDocument {
             format!("{text}: {}", self.remarks.join("; "))
         }
     }
-}
-
-#[derive(Debug, Serialize)]
-struct FindingDocument {
-    subject: String,
-    attribute: Option<String>,
-    what: &'static str,
-    why: String,
-}
-
-#[derive(Debug, Serialize)]
-struct CheckDocument {
-    /// Commands of the script that would not be done.
-    refused: Vec<LineDocument>,
-    findings: Vec<FindingDocument>,
-    warnings: Vec<String>,
 }
 
 async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), Failure> {
@@ -250,22 +206,16 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
             output.remark("no problems found in the definitions");
         }
     } else {
-        let findings = found.into_iter().map(|finding| FindingDocument {
-            subject: finding.subject,
-            attribute: finding.attribute.map(|a| a.trim_start().to_owned()),
-            what: match finding.what {
+        let findings = found.iter().map(|finding| {
+            let what = match finding.what {
                 FindingKind::NoEffect => "no_effect",
                 FindingKind::Missed => "missed",
                 FindingKind::LeadsNowhere => "leads_nowhere",
-            },
-            why: finding.why,
+            };
+            let attribute = finding.attribute.as_deref().map(str::trim_start);
+            document! { subject: &finding.subject, attribute, what, why: &finding.why }
         });
-        let findings = findings.collect();
-        output.document(&CheckDocument {
-            refused,
-            findings,
-            warnings,
-        })?;
+        output.document(&document! { refused, findings: Vec::from_iter(findings), warnings })?;
     }
     if failed {
         Err(Failure::SomeCommandsFailed)
@@ -302,7 +252,7 @@ impl ChangeDocument {
                 Change::Alter { .. } => "alter",
                 Change::Remove(_) => "remove",
             },
-            subject: change.definition().title(),
+            subject: change.definition().subject.to_string(),
             commands: commands.iter().map(ToString::to_string).collect(),
             refused: None,
         }

@@ -8,6 +8,7 @@ use crate::cli::ContextCommand;
 use crate::context::{Context, DEV_CONTEXT, KEYS, Settings, effective};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::table;
 
 pub(crate) fn run(invocation: &mut Invocation, command: ContextCommand) -> Result<(), Failure> {
     let environment = &invocation.environment;
@@ -36,14 +37,8 @@ pub(crate) fn run(invocation: &mut Invocation, command: ContextCommand) -> Resul
         ContextCommand::Edit { name, label, unset } => {
             let saved = environment.context(&name)?;
             let settings = flags.over(Settings::of_context(&saved, &name)?);
-            if save(
-                invocation,
-                &name,
-                settings,
-                label.or(saved.label.clone()),
-                &unset,
-            )? == saved
-            {
+            let label = label.or(saved.label.clone());
+            if save(invocation, &name, settings, label, &unset)? == saved {
                 (name, "unchanged")
             } else {
                 (name, "changed")
@@ -111,11 +106,7 @@ fn save(
 }
 
 fn list(invocation: &mut Invocation) -> Result<(), Failure> {
-    let Invocation {
-        environment,
-        output,
-        ..
-    } = invocation;
+    let (environment, output) = (&invocation.environment, &mut invocation.output);
     let default = environment
         .default_context()?
         .unwrap_or_else(|| DEV_CONTEXT.to_owned());
@@ -149,17 +140,12 @@ fn list(invocation: &mut Invocation) -> Result<(), Failure> {
 }
 
 fn show(invocation: &mut Invocation, name: Option<&str>) -> Result<(), Failure> {
-    let Invocation {
-        environment,
-        output,
-        options,
-        ..
-    } = invocation;
+    let (environment, output) = (&invocation.environment, &mut invocation.output);
     let settings = match name {
         Some(name) => {
             Settings::of_context(&environment.context(name)?, &format!("context {name}"))?
         }
-        None => effective(options, environment)?.settings,
+        None => effective(&invocation.options, environment)?.settings,
     };
     if !settings.has_route() {
         let route = Settings::default().without_secrets(environment)?.route;
@@ -177,11 +163,8 @@ fn show(invocation: &mut Invocation, name: Option<&str>) -> Result<(), Failure> 
     if !output.is_text() {
         return output.document(&settings);
     }
-    let rows: Vec<_> = settings
-        .into_iter()
-        .map(|(key, setting)| vec![key.to_owned(), setting.value, setting.origin])
-        .collect();
-    output.table(&["KEY", "VALUE", "ORIGIN"], &rows)
+    table!(settings, |(key, it)| { "KEY" => key, "VALUE" => it.value, "ORIGIN" => it.origin })
+        .print(output)
 }
 
 /// A server's URL, or why it is invalid. Only an invalid one can contain credentials.

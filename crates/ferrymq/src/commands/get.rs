@@ -14,7 +14,7 @@ use super::lines;
 use crate::cli::GetArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
-use crate::message::{Decoding, MessageDocument, Place};
+use crate::message::{Decoding, Place, document};
 use crate::output::{Output, plural};
 use crate::parse::Count;
 
@@ -227,7 +227,7 @@ pub(super) fn write_message(
             queue_manager: queue_manager.filter(|name| !name.is_empty()),
             ..Place::default()
         };
-        return output.record(&MessageDocument::new(place, message, Decoding::Readable));
+        return output.record(&document(place, message, Decoding::Readable));
     }
     output.bytes(&crate::message::printed_data(message))?;
     if output.is_terminal() {

@@ -92,16 +92,11 @@ impl HeldQueue {
 
 impl fmt::Display for HeldQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            qmgr,
-            queue,
-            depth,
-            hold,
-        } = self;
+        let (qmgr, queue, hold) = (&self.qmgr, &self.queue, &self.hold);
+        let messages = plural(self.depth, "unsent message");
         write!(
             f,
-            "{qmgr}: transmission queue {queue} has {}. {hold}",
-            plural(*depth, "unsent message")
+            "{qmgr}: transmission queue {queue} has {messages}. {hold}"
         )
     }
 }

@@ -26,7 +26,7 @@ mod put;
 mod qmgr;
 mod queue;
 mod rc;
-mod remainders;
+
 mod replica;
 mod reply;
 mod request;
@@ -36,7 +36,7 @@ mod status;
 mod store;
 mod sugar;
 mod topics;
-mod version;
+
 mod xa;
 
 use std::time::Duration;
@@ -55,7 +55,9 @@ use crate::cli::{
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
 use crate::invocation::Invocation;
+use crate::layout::document;
 use crate::network_threads::{self, NetworkThreads};
+use crate::parse::Count;
 use crate::signals;
 use crate::time_limit::{TIMEOUT_DEFAULT, TimeLimit};
 
@@ -86,14 +88,6 @@ pub(crate) fn run(cli: Cli, matches: &ArgMatches) -> Exit {
 const NODE_END_MAX: Duration = Duration::from_secs(10);
 
 fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failure> {
-    if rustls::crypto::ring::default_provider()
-        .install_default()
-        .is_err()
-    {
-        return Err(Failure::System(
-            "another TLS provider is already installed".to_owned(),
-        ));
-    }
     let cannot_start = |error| Failure::System(format!("cannot start the runtime: {error}"));
     signals::watch().map_err(cannot_start)?;
     if is_node(&command) {
@@ -104,9 +98,11 @@ fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failu
         let node = until_over(invocation, command);
         // What still holds a store lets go of it before the process ends: RocksDB's globals go with the process.
         let ended = match threads {
-            NetworkThreads::One => ferrymq_qmgr::run_with_one_network_thread(node, NODE_END_MAX),
+            NetworkThreads::One => {
+                ferrymq_runtime::network_thread::run_with_one_network_thread(node, NODE_END_MAX)
+            }
             NetworkThreads::Pool(count) => {
-                ferrymq_qmgr::run_with_network_threads(count, node, NODE_END_MAX)
+                ferrymq_runtime::network_thread::run_with_network_threads(count, node, NODE_END_MAX)
             }
         };
         return ended.map_err(cannot_start)?;
@@ -139,6 +135,11 @@ async fn until_over(invocation: &mut Invocation, command: Command) -> Result<(),
         biased;
         result = limit.activity().watch(Box::pin(perform(invocation, command))) => match result {
             Ok(()) => return Ok(()),
+            // The same signal may have stopped the node, as when a whole process group gets it.
+            Err(failure) if failure.exit() == Exit::Unreachable && signals::has_arrived() => {
+                invocation.output.remark(&failure.sentence());
+                Failure::Interrupted
+            }
             Err(failure) => failure,
         },
         () = limit.reached() => Failure::TimedOut(started.elapsed()),
@@ -207,7 +208,12 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
             let names = aliases::install(&directory)?;
             invocation.output.answer(&names.join(" "), &names)
         }
-        Command::Version => version::run(invocation),
+        Command::Version => {
+            let version = env!("CARGO_PKG_VERSION");
+            invocation
+                .output
+                .answer(&format!("ferrymq {version}"), &document! { version })
+        }
     }
 }
 
@@ -261,6 +267,16 @@ fn limit(cli: &Cli) -> Option<Duration> {
         (_, Command::Serve(_) | Command::Dev(_)) => None,
         (Some(Duration::ZERO), _) => None,
         (Some(timeout), _) => Some(timeout),
+        (
+            None,
+            Command::Dlq(
+                DlqCommand::List
+                | DlqCommand::Groups { .. }
+                | DlqCommand::Show { .. }
+                | DlqCommand::Policy { .. }
+                | DlqCommand::Alerts { .. },
+            ),
+        ) => Some(TIMEOUT_DEFAULT),
         // As long as there is something to stream, or for each command of a script on its own.
         (
             None,
@@ -281,20 +297,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             )
             | Command::Bench(_)
             | Command::Store(_)
-            | Command::Dlq(
-                DlqCommand::Browse { .. }
-                | DlqCommand::Export { .. }
-                | DlqCommand::Import { .. }
-                | DlqCommand::Retry { .. }
-                | DlqCommand::Move { .. }
-                | DlqCommand::Purge(_)
-                | DlqCommand::Undo { .. }
-                | DlqCommand::Log(_)
-                | DlqCommand::Edit(_)
-                | DlqCommand::Run(_)
-                | DlqCommand::Jobs { .. }
-                | DlqCommand::Rules { .. },
-            )
+            | Command::Dlq(_)
             | Command::Poison(_)
             | Command::Move(_)
             | Command::Purge(_)
@@ -307,45 +310,15 @@ fn limit(cli: &Cli) -> Option<Duration> {
         (None, Command::Browse(args)) if !args.wait.is_zero() => None,
         (None, Command::Request(args)) => Some(TIMEOUT_DEFAULT.saturating_add(args.wait)),
         (None, Command::Get(args)) => {
+            let Count::Exactly(count) = args.count else {
+                return None;
+            };
             // Each message may be waited for.
-            match args.count {
-                crate::parse::Count::Exactly(count) => {
-                    let waits = args
-                        .wait
-                        .saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
-                    Some(TIMEOUT_DEFAULT.saturating_add(waits))
-                }
-                crate::parse::Count::All => None,
-            }
+            let waits = args
+                .wait
+                .saturating_mul(count.try_into().unwrap_or(u32::MAX));
+            Some(TIMEOUT_DEFAULT.saturating_add(waits))
         }
-        (
-            None,
-            Command::Ccdt(_)
-            | Command::Context(_)
-            | Command::Browse(_)
-            | Command::Auth(_)
-            | Command::Queue(_)
-            | Command::Xa(_)
-            | Command::Channel(_)
-            | Command::Cluster(_)
-            | Command::Qmgr(QmgrCommand::List)
-            | Command::Replica(_)
-            | Command::Config(_)
-            | Command::Cert(_)
-            | Command::Init(_)
-            | Command::Status(_)
-            | Command::Rc(_)
-            | Command::Dlq(
-                DlqCommand::List
-                | DlqCommand::Groups { .. }
-                | DlqCommand::Show { .. }
-                | DlqCommand::Policy { .. }
-                | DlqCommand::Alerts { .. },
-            )
-            | Command::Completion { .. }
-            | Command::Man { .. }
-            | Command::Aliases(_)
-            | Command::Version,
-        ) => Some(TIMEOUT_DEFAULT),
+        (None, _) => Some(TIMEOUT_DEFAULT),
     }
 }

@@ -22,6 +22,7 @@ use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::document;
 use crate::text_input::{read_text, script_parts};
 use postponed::Postponed;
 
@@ -30,15 +31,6 @@ const UNNAMED: &str = "(default)";
 
 /// A context with this label makes the shell ask before it destroys.
 const PRODUCTION: &str = "prod";
-
-/// The report as JSON.
-#[derive(Debug, Serialize)]
-struct ReportDocument {
-    qmgr: Option<String>,
-    commands: Vec<CommandDocument>,
-    failed: usize,
-    exit: u8,
-}
 
 #[derive(Debug, Serialize)]
 struct CommandDocument {
@@ -256,10 +248,10 @@ async fn whole(
         invocation.output.lines(script.report.take())?;
     } else {
         let commands = postponed.into_written_order(core::mem::take(&mut script.commands));
-        invocation.output.document(&ReportDocument {
+        invocation.output.document(&document! {
             qmgr: invocation.options.queue_manager_name(),
-            failed: commands.iter().filter(|c| c.mqcc != 0).count(),
-            commands,
+            commands: &commands,
+            failed: commands.iter().filter(|it| it.mqcc != 0).count(),
             exit: script.report.return_code(),
         })?;
     }

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::cli::qmgr::{CreateArgs, QmgrCommand};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{given, or_dash, table};
 
 pub(super) const REPEAT: &str = "no message is lost; repeat the command to complete it";
 
@@ -126,10 +127,6 @@ fn whereabouts(placed: &PlacedQueueManager) -> String {
     }
 }
 
-fn given(text: &str) -> Option<&str> {
-    Some(text).filter(|text| !text.is_empty())
-}
-
 fn document(placed: &PlacedQueueManager) -> Value {
     json!({
         "qmgr": placed.name,
@@ -159,30 +156,22 @@ async fn list(invocation: &mut Invocation, client: &Client) -> Result<(), Failur
         let qmgrs = Vec::from_iter(all.iter().map(document));
         return output.document(&json!({"qmgrs": qmgrs, "nodes": Vec::from_iter(nodes)}));
     }
-    let cell = |text: &str| given(text).unwrap_or("-").to_owned();
-    let rows = all.iter().map(|q| {
-        let cells = [
-            &q.name,
-            &q.state,
-            &q.active_node,
-            &q.nodes.join(","),
-            &q.uniform_cluster,
-        ];
-        Vec::from(cells.map(|text| cell(text)))
+    let cell = |text: &str| or_dash(given(text));
+    let queue_managers = table!(all, |it| {
+        "QMGR" => it.name,
+        "STATE" => cell(&it.state),
+        "ACTIVE" => cell(&it.active_node),
+        "NODES" => cell(&it.nodes.join(",")),
+        "UNIFORM CLUSTER" => cell(&it.uniform_cluster),
     });
-    let heading = ["QMGR", "STATE", "ACTIVE", "NODES", "UNIFORM CLUSTER"];
-    output.table(&heading, &Vec::from_iter(rows))?;
+    let nodes = table!(&found.nodes, |node| {
+        "NODE" => node.name,
+        "STATE" => state(node),
+        "ZONE" => cell(&node.zone),
+        "ACTIVE" => active(node),
+        "COPIES" => copies(node),
+    });
+    queue_managers.print(output)?;
     output.line("")?;
-    let rows = found.nodes.iter().map(|node| {
-        let counts = [active(node), copies(node)].map(|count| count.to_string());
-        [
-            [&node.name, state(node), &node.zone].map(cell).as_slice(),
-            &counts,
-        ]
-        .concat()
-    });
-    output.table(
-        &["NODE", "STATE", "ZONE", "ACTIVE", "COPIES"],
-        &Vec::from_iter(rows),
-    )
+    nodes.print(output)
 }

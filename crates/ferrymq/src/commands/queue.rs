@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::{Attribute, DisplayedObject};
 use ferrymq_mqsc::Command;
-use ferrymq_objects::flag_switched_off;
+use ferrymq_operations::attribute_pair;
 use ferrymq_types::ReasonCode;
 use serde_json::Value;
 
@@ -13,17 +13,8 @@ use crate::cli::queue::{CreateQueueArgs, QueueCommand};
 use crate::commands::sugar::{attribute, change, display, value};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::{or_dash, table};
 use crate::output::Output;
-
-/// The heading and the keyword of each column of the list.
-const COLUMNS: [(&str, &str); 6] = [
-    ("QUEUE", "QUEUE"),
-    ("TYPE", "TYPE"),
-    ("DEPTH", "CURDEPTH"),
-    ("MAX DEPTH", "MAXDEPTH"),
-    ("CONSUMERS", "IPPROCS"),
-    ("PERSISTENT", "DEFPSIST"),
-];
 
 pub(crate) async fn run(invocation: &mut Invocation, command: QueueCommand) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
@@ -41,13 +32,8 @@ async fn list(output: &mut Output, connected: &Connected, prefix: &str) -> Resul
     let pattern = format!("{}*", prefix.trim_end_matches('*'));
     let command =
         Command::new("DISPLAY", "QUEUE", &pattern).flag("CURDEPTH MAXDEPTH IPPROCS DEFPSIST");
-    let mut queues = display(
-        connected,
-        &pattern,
-        command,
-        ReasonCode::UNKNOWN_OBJECT_NAME.get(),
-    )
-    .await?;
+    let none = ReasonCode::UNKNOWN_OBJECT_NAME.get();
+    let mut queues = display(connected, &pattern, command, none).await?;
     queues.retain(|it| prefix.starts_with("SYSTEM") || !value(it, "QUEUE").starts_with("SYSTEM."));
     if queues.is_empty() {
         return Err(Failure::NothingThere(format!(
@@ -57,15 +43,15 @@ async fn list(output: &mut Output, connected: &Connected, prefix: &str) -> Resul
     if !output.is_text() {
         return output.document(&queues.iter().map(document).collect::<Vec<_>>());
     }
-    let row = |queue| {
-        COLUMNS
-            .map(|(_, keyword)| attribute(queue, keyword).unwrap_or("-").to_owned())
-            .to_vec()
-    };
-    output.table(
-        &COLUMNS.map(|(heading, _)| heading),
-        &queues.iter().map(row).collect::<Vec<_>>(),
-    )
+    let table = table!(&queues, |queue| {
+        "QUEUE" => value(queue, "QUEUE"),
+        "TYPE" => value(queue, "TYPE"),
+        "DEPTH" => or_dash(attribute(queue, "CURDEPTH")),
+        "MAX DEPTH" => or_dash(attribute(queue, "MAXDEPTH")),
+        "CONSUMERS" => or_dash(attribute(queue, "IPPROCS")),
+        "PERSISTENT" => or_dash(attribute(queue, "DEFPSIST")),
+    });
+    table.print(output)
 }
 
 async fn show(output: &mut Output, connected: &Connected, name: &str) -> Result<(), Failure> {
@@ -77,11 +63,8 @@ async fn show(output: &mut Output, connected: &Connected, name: &str) -> Result<
     if !output.is_text() {
         return output.document(&document(&queue));
     }
-    let rows = queue
-        .attributes
-        .iter()
-        .map(|it| pair(it).map(str::to_owned).to_vec());
-    output.table(&["ATTRIBUTE", "VALUE"], &rows.collect::<Vec<_>>())
+    let pairs = queue.attributes.iter().map(attribute_pair);
+    table!(pairs, |(keyword, value)| { "ATTRIBUTE" => keyword, "VALUE" => value }).print(output)
 }
 
 async fn create(
@@ -89,10 +72,8 @@ async fn create(
     connected: &Connected,
     args: &CreateQueueArgs,
 ) -> Result<(), Failure> {
-    let (name, persistent) = (
-        args.name.as_str(),
-        if args.non_persistent { "NO" } else { "YES" },
-    );
+    let name = args.name.as_str();
+    let persistent = if args.non_persistent { "NO" } else { "YES" };
     let mut command = Command::new("DEFINE", "QLOCAL", name).set("DEFPSIST", persistent);
     if let Some(depth) = args.max_depth {
         command = command.set("MAXDEPTH", &depth.to_string());
@@ -100,18 +81,9 @@ async fn create(
     change(output, connected, ("queue", name), command.text()).await
 }
 
-/// The keyword and the value. `NOSHARE` is `SHARE` with the value `NO`.
-fn pair(attribute: &Attribute) -> [&str; 2] {
-    match (&attribute.value, flag_switched_off(&attribute.keyword)) {
-        (Some(value), _) => [&attribute.keyword, value.trim_end()],
-        (None, Some(flag)) => [flag, "NO"],
-        (None, None) => [&attribute.keyword, "YES"],
-    }
-}
-
 fn document(queue: &DisplayedObject) -> BTreeMap<String, Value> {
     let entry = |attribute: &Attribute| {
-        let [keyword, text] = pair(attribute);
+        let (keyword, text) = attribute_pair(attribute);
         let number = text.parse::<i64>().ok().filter(|_| attribute.number);
         (
             keyword.to_ascii_lowercase(),

@@ -1,30 +1,14 @@
 //! `ferrymq rc`: what a code means and what to do.
 
 use ferrymq_types::ReasonCode;
-use serde::Serialize;
 
 use crate::cli::RcArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::document;
 
 /// Ids of operator messages: number and text, a line each.
 const MESSAGES: &str = include_str!("../message_ids.tsv");
-
-/// A reason code as JSON.
-#[derive(Debug, Serialize)]
-struct ReasonDocument {
-    mqrc: u32,
-    name: Option<&'static str>,
-    meaning: Option<&'static str>,
-    page: Option<&'static str>,
-}
-
-/// A message id as JSON.
-#[derive(Debug, Serialize)]
-struct MessageIdDocument<'a> {
-    id: &'a str,
-    meaning: &'a str,
-}
 
 /// What was asked about.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,7 +22,7 @@ pub(crate) fn run(invocation: &mut Invocation, args: &RcArgs) -> Result<(), Fail
     let output = &mut invocation.output;
     #[cfg(feature = "crash-points")]
     if args.crash_points {
-        return ferrymq_qmgr::crash_points()
+        return ferrymq_node::crash_points()
             .into_iter()
             .try_for_each(|point| output.line(point));
     }
@@ -49,10 +33,9 @@ pub(crate) fn run(invocation: &mut Invocation, args: &RcArgs) -> Result<(), Fail
         ))
     };
     match subject(code).ok_or_else(unknown)? {
-        Subject::Message(id, meaning) if output.is_text() => {
-            output.line(&format!("{id}: {meaning}"))
+        Subject::Message(id, meaning) => {
+            output.answer(&format!("{id}: {meaning}"), &document! { id, meaning })
         }
-        Subject::Message(id, meaning) => output.document(&MessageIdDocument { id, meaning }),
         Subject::Reason(reason) if output.is_text() => match (reason.page(), reason.meaning()) {
             (Some(page), _) => output.exact(page.trim_end()),
             (None, meaning) => output.line(&format!(
@@ -60,7 +43,7 @@ pub(crate) fn run(invocation: &mut Invocation, args: &RcArgs) -> Result<(), Fail
                 meaning.unwrap_or("no description is available")
             )),
         },
-        Subject::Reason(reason) => output.document(&ReasonDocument {
+        Subject::Reason(reason) => output.document(&document! {
             mqrc: reason.get(),
             name: reason.name(),
             meaning: reason.meaning(),

@@ -3,13 +3,13 @@
 pub(super) mod copies;
 pub(super) mod report;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{RecoverFromCopyRequest, ReplicaSet};
 use ferrymq_mqsc::Command;
 use ferrymq_operations::{Operations as _, Transport as _};
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{QueueManagerName, ReasonCode};
 use serde_json::json;
 
 use crate::cli::ReplicaCommand;
@@ -19,6 +19,9 @@ use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How long `--wait` waits for a replicated queue manager to appear. A new cluster answers before its first node has set `REPLICAS`.
+const FIRST_REPLICAS_WAIT: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -46,20 +49,41 @@ pub(crate) async fn run(
             replace(invocation, &client, &only, &node, &with).await
         }
         ReplicaCommand::Recover {
-            queue_manager,
+            queue_manager: name,
             from,
             discard_later_data,
-        } => {
-            recover(
-                invocation,
-                &client,
-                &queue_manager,
-                &from,
-                discard_later_data,
-            )
-            .await
-        }
+        } => recover(invocation, &client, &name, &from, discard_later_data).await,
     }
+}
+
+/// The replica sets of `only`, or of all if that is empty. Waits at most [`FIRST_REPLICAS_WAIT`] for there to be one.
+async fn first_sets(
+    invocation: &mut Invocation,
+    client: &Client,
+    only: &str,
+) -> Result<Vec<ReplicaSet>, Failure> {
+    let deadline = Instant::now() + FIRST_REPLICAS_WAIT;
+    loop {
+        let sets = client.admin().replica_sets(only).await;
+        let has_none = match &sets {
+            Ok(sets) => sets.is_empty(),
+            // A node that is joining may not know the name yet.
+            Err(error) => error.reason() == ReasonCode::Q_MGR_NAME_ERROR,
+        };
+        if !has_none || Instant::now() >= deadline {
+            return Ok(sets?);
+        }
+        invocation.done = Some(not_replicated(only));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn not_replicated(only: &str) -> String {
+    let subject = match only {
+        "" => "no queue manager is".to_owned(),
+        name => format!("{name} is not"),
+    };
+    format!("{subject} replicated; use ALTER QMGR REPLICAS to convert a queue manager")
 }
 
 /// Waits until every replica is in sync, and its node has the definitions that the cluster had by then.
@@ -69,8 +93,8 @@ async fn wait_in_sync(
     only: &str,
 ) -> Result<Vec<ReplicaSet>, Failure> {
     let mut needed = None;
+    let mut sets = first_sets(invocation, client, only).await?;
     loop {
-        let sets = client.admin().replica_sets(only).await?;
         let mut problems = report::problems(&sets);
         if problems.is_empty() && !sets.is_empty() {
             let mut members = client.admin().members().await?.members;
@@ -90,6 +114,7 @@ async fn wait_in_sync(
         }
         invocation.done = Some(problems.join("; "));
         tokio::time::sleep(POLL_INTERVAL).await;
+        sets = client.admin().replica_sets(only).await?;
     }
 }
 
@@ -105,13 +130,7 @@ async fn status(
         client.admin().replica_sets(only).await?
     };
     if sets.is_empty() {
-        let subject = match only {
-            "" => "no queue manager is".to_owned(),
-            name => format!("{name} is not"),
-        };
-        return Err(Failure::NothingThere(format!(
-            "{subject} replicated; use ALTER QMGR REPLICAS to convert a queue manager"
-        )));
+        return Err(Failure::NothingThere(not_replicated(only)));
     }
     let copies = copies::Copies::ask(client, &sets).await?;
     copies.correct_roles(&mut sets);

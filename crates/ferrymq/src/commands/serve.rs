@@ -4,26 +4,18 @@ pub(super) mod console;
 
 use std::path::PathBuf;
 
-use ferrymq_qmgr::config::{ConfigError, NodeConfig};
-use ferrymq_qmgr::{JoinOptions, Ready, RunError, logging};
+use ferrymq_node::{JoinOptions, Ready};
+use ferrymq_runtime::config::{ConfigError, NodeConfig};
+use ferrymq_runtime::error::RunError;
+use ferrymq_runtime::logging;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cli::ServeArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::document;
 use crate::signals::until_told_to_stop;
-
-/// A node that is up, as JSON.
-#[derive(Debug, Serialize)]
-struct ReadyDocument<'a> {
-    node: &'a str,
-    qmgrs: &'a [String],
-    address: String,
-    peer_address: Option<String>,
-    metrics_address: Option<String>,
-    console_url: Option<&'a str>,
-}
 
 #[derive(Debug, Serialize)]
 struct CheckDocument {
@@ -58,7 +50,7 @@ impl From<RunError> for Failure {
 pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<(), Failure> {
     let config = NodeConfig::load(&args.config)?;
     if args.check {
-        let warnings = ferrymq_qmgr::check(&config)?;
+        let warnings = ferrymq_node::check(&config)?;
         return if invocation.output.is_text() {
             for warning in &warnings {
                 invocation.output.remark(&format!("warning: {warning}"));
@@ -76,10 +68,10 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     }
     super::data_owner::warn_if_root(invocation, &config.node.data_dir);
     if let Some(file) = args.join_token_file.as_deref().filter(|file| file.exists())
-        && ferrymq_qmgr::is_new_node(&config)
+        && ferrymq_node::is_new_node(&config)
     {
         let token = super::cluster::read_token(file).await?;
-        Box::pin(ferrymq_qmgr::join(&config, &token, JoinOptions::default())).await?;
+        Box::pin(ferrymq_node::join(&config, &token, JoinOptions::default())).await?;
     }
     logging::init(&config.log, &config.node.name);
     let node = config.node.clone();
@@ -100,13 +92,13 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             let web = console.url().map(|url| format!("console: {url}"));
             output.lines([Some(listens), monitored, web].into_iter().flatten())
         } else {
-            output.document(&ReadyDocument {
+            output.document(&document! {
                 node: &node.name,
                 qmgrs: &node.qmgrs,
-                address: ready.mq.to_string(),
-                peer_address: ready.peer.map(|peer| peer.to_string()),
+                address: ready.mq,
+                peer_address: ready.peer,
+                metrics_address: ready.metrics,
                 console_url: console.url(),
-                metrics_address: ready.metrics.map(|at| at.to_string()),
             })
         };
         if let Err(failure) = said.and_then(|()| output.flush()) {
@@ -119,8 +111,11 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             ));
         }
     };
-    Box::pin(ferrymq_qmgr::run_with_web(
-        config, &console, shutdown, on_ready,
+    Box::pin(ferrymq_node::run(
+        config,
+        Some(&console),
+        shutdown,
+        on_ready,
     ))
     .await?;
     not_told.map_or(Ok(()), Err)
@@ -132,7 +127,7 @@ fn reload_on_hangup(config: PathBuf) -> Result<(), Failure> {
         .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
-            ferrymq_qmgr::request_reload();
+            ferrymq_runtime::connections::reload::request_reload();
             let config = config.clone();
             // It fails only while the process ends.
             drop(tokio::task::spawn_blocking(move || logging::reread_level(&config)).await);

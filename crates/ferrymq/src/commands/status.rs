@@ -15,6 +15,7 @@ use crate::commands::replica::report;
 use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{or_dash, table};
 
 /// How long one queue manager may take to answer before it is shown as unavailable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,13 +41,13 @@ struct Status<'a> {
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let cluster = connected.client.admin().members().await?;
-    let releases = connected.client.admin().releases().await?;
+    let cluster = connected.admin().members().await?;
+    let releases = connected.admin().releases().await?;
     let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
     let only = args.queue_manager.as_ref().map(ToString::to_string);
     let only = only.or_else(|| invocation.options.queue_manager_name());
     let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only == name);
-    let mut sets = connected.client.admin().replica_sets("").await?;
+    let mut sets = connected.admin().replica_sets("").await?;
     sets.retain(|set| is_wanted(&set.queue_manager));
     let members = cluster.members.iter();
     let single = members
@@ -70,19 +71,16 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
     if !output.is_text() {
         return output.document(&json!({"quorum": cluster.quorum, "qmgrs": statuses}));
     }
-    let rows: Vec<_> = statuses.iter().map(Status::row).collect();
-    output.table(
-        &[
-            "QMGR",
-            "STATUS",
-            "NODE",
-            "ROLE",
-            "CONNECTIONS",
-            "STARTED",
-            "RELEASE",
-        ],
-        &rows,
-    )?;
+    let table = table!(&statuses, |it| {
+        "QMGR" => it.qmgr,
+        "STATUS" => it.status,
+        "NODE" => it.node,
+        "ROLE" => it.role,
+        "CONNECTIONS" => or_dash(it.connections),
+        "STARTED" => or_dash(it.started.as_ref()),
+        "RELEASE" => or_dash(it.release),
+    });
+    table.print(output)?;
     if !sets.is_empty() {
         output.line("")?;
         report::print(output, &sets, &report::problems(&sets))?;
@@ -119,12 +117,8 @@ impl<'a> Status<'a> {
         qmgr: &'a str,
         replicas: Option<&ReplicaSet>,
     ) -> Self {
-        let answer = Box::pin(
-            client
-                .admin()
-                .run_mqsc(qmgr, "DISPLAY QMSTATUS CONNS STARTDA STARTTI"),
-        )
-        .await;
+        let command = "DISPLAY QMSTATUS CONNS STARTDA STARTTI";
+        let answer = client.admin().run_mqsc(qmgr, command).await;
         let shown = answer.map_err(|error| error.to_string());
         let shown =
             shown.and_then(|mut answer| answer.objects.pop().ok_or_else(|| answer.lines.join(" ")));
@@ -145,19 +139,5 @@ impl<'a> Status<'a> {
             release: member.and_then(|member| releases.get(&member.id)),
             problem: shown.err(),
         }
-    }
-
-    fn row(&self) -> Vec<String> {
-        let optional = [
-            self.connections.map(|count| count.to_string()),
-            self.started.clone(),
-            self.release.cloned(),
-        ];
-        let optional = optional.map(|value| value.unwrap_or_else(|| "-".to_owned()));
-        [self.qmgr, self.status, self.node, self.role]
-            .map(str::to_owned)
-            .into_iter()
-            .chain(optional)
-            .collect()
     }
 }

@@ -1,14 +1,16 @@
 //! `ferrymq store create` and `check`.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use ferrymq_qmgr::config::NodeConfig;
-use ferrymq_qmgr::{CheckError, StoreReport, check_stores};
+use ferrymq_runtime::config::NodeConfig;
+use ferrymq_runtime::store_check::{CheckError, StoreReport, check_stores};
 use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::document;
 use crate::output::plural;
 
 pub(crate) fn create(invocation: &mut Invocation, config: &Path) -> Result<(), Failure> {
@@ -23,7 +25,7 @@ pub(crate) fn create(invocation: &mut Invocation, config: &Path) -> Result<(), F
         )));
     }
     super::data_owner::warn_if_root(invocation, &data_dir);
-    ferrymq_qmgr::create_data_directory(&data_dir)?;
+    ferrymq_runtime::data_directory::create_data_directory(&data_dir)?;
     let text = format!(
         "{} is ready for the first start: ferrymq serve --config {}",
         data_dir.display(),
@@ -33,78 +35,37 @@ pub(crate) fn create(invocation: &mut Invocation, config: &Path) -> Result<(), F
     invocation.output.answer(&text, &document)
 }
 
-#[derive(Debug, Serialize)]
-struct StoreDocument<'a> {
-    name: &'a str,
-    directory: String,
-    epoch: Option<u64>,
-    position: Option<u64>,
-    checkpoint: Option<u64>,
-    segments: usize,
-    rows: serde_json::Map<String, serde_json::Value>,
-    queues: Vec<QueueDocument<'a>>,
-    torn_tail: Option<&'a str>,
-    findings: Vec<FindingDocument<'a>>,
-    opens: bool,
-}
-
-#[derive(Debug, Serialize)]
-struct QueueDocument<'a> {
-    id: u64,
-    queue: Option<&'a str>,
-    dynamic: bool,
-    closed: bool,
-    messages: u64,
-    bytes: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct FindingDocument<'a> {
-    file: &'a str,
-    offset: Option<u64>,
-    what: &'a str,
-    refuses_open: bool,
-}
-
-impl<'a> StoreDocument<'a> {
-    fn new(report: &'a StoreReport) -> Self {
-        Self {
-            name: &report.name,
-            directory: report.directory.display().to_string(),
-            epoch: report.epoch,
-            position: report.position,
-            checkpoint: report.checkpoint,
-            segments: report.segments,
-            rows: report
-                .rows
-                .iter()
-                .map(|(table, rows)| ((*table).to_owned(), (*rows).into()))
-                .collect(),
-            queues: report
-                .queues
-                .iter()
-                .map(|q| QueueDocument {
-                    id: q.id,
-                    queue: q.name.as_deref(),
-                    dynamic: q.dynamic,
-                    closed: q.closed,
-                    messages: q.messages,
-                    bytes: q.bytes,
-                })
-                .collect(),
-            torn_tail: report.torn_tail.as_deref(),
-            findings: report
-                .findings
-                .iter()
-                .map(|f| FindingDocument {
-                    file: &f.file,
-                    offset: f.offset,
-                    what: &f.what,
-                    refuses_open: f.refuses_open,
-                })
-                .collect(),
-            opens: !report.refuses_open(),
+fn document(report: &StoreReport) -> impl Serialize {
+    let queues = report.queues.iter().map(|queue| {
+        document! {
+            id: queue.id,
+            queue: &queue.name,
+            dynamic: queue.dynamic,
+            closed: queue.closed,
+            messages: queue.messages,
+            bytes: queue.bytes,
         }
+    });
+    let findings = report.findings.iter().map(|finding| {
+        document! {
+            file: &finding.file,
+            offset: finding.offset,
+            what: &finding.what,
+            refuses_open: finding.refuses_open,
+        }
+    });
+    document! {
+        name: &report.name,
+        directory: report.directory.to_string_lossy(),
+        epoch: report.epoch,
+        position: report.position,
+        checkpoint: report.checkpoint,
+        segments: report.segments,
+        rows: BTreeMap::from_iter(report.rows.iter().copied()),
+        queues: Vec::from_iter(queues),
+        torn_tail: &report.torn_tail,
+        findings: Vec::from_iter(findings),
+        opens: !report.refuses_open(),
     }
 }
 
@@ -121,8 +82,7 @@ pub(crate) fn check(invocation: &mut Invocation, directory: &Path) -> Result<(),
     if output.is_text() {
         output.lines(reports.iter().flat_map(lines))?;
     } else {
-        let documents: Vec<StoreDocument<'_>> = reports.iter().map(StoreDocument::new).collect();
-        output.document(&documents)?;
+        output.document(&Vec::from_iter(reports.iter().map(document)))?;
     }
     let damaged = reports.iter().filter(|r| r.refuses_open()).count();
     if damaged > 0 {

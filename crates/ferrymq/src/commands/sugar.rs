@@ -7,20 +7,11 @@ use ferrymq_client::{CallError, Client, ClientError};
 use ferrymq_mqsc::Command;
 use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
-use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Connected;
+use crate::layout::document;
 use crate::output::Output;
-
-/// What a change came to, as JSON.
-#[derive(Debug, Serialize)]
-struct DoneDocument<'a> {
-    /// The name of the object, under the command's own key.
-    #[serde(flatten)]
-    name: BTreeMap<&'a str, &'a str>,
-    message: &'a str,
-}
 
 /// Runs a command that changes an object, and writes what the queue manager says of it. In JSON the object's name has `key`.
 pub(super) async fn change(
@@ -31,7 +22,7 @@ pub(super) async fn change(
 ) -> Result<(), Failure> {
     let message = &run(connected, object, mqsc, 0).await?.lines.join(" ");
     let name = BTreeMap::from([(key, object)]);
-    output.answer(message, &DoneDocument { name, message })
+    output.answer(message, &document! { #[serde(flatten)] name, message })
 }
 
 /// Runs a command that displays objects; none if it is refused with `none_found`.
@@ -58,16 +49,9 @@ pub(super) async fn display_at(
 
 /// The name of the queue manager that answers. Empty if the caller may not display it.
 pub(super) async fn queue_manager_name(connected: &Connected) -> Result<String, Failure> {
-    let shown = connected
-        .client
-        .admin()
-        .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR QMNAME")
-        .await?
-        .objects;
-    Ok(shown
-        .first()
-        .map(|it| value(it, "QMNAME"))
-        .unwrap_or_default())
+    let (admin, name) = (connected.admin(), connected.queue_manager());
+    let shown = admin.run_mqsc(&name, "DISPLAY QMGR QMNAME").await?.objects;
+    Ok(shown.iter().map(|it| value(it, "QMNAME")).collect())
 }
 
 /// The names of the queues that an export lacks: permanent dynamic ones, and those of the queue manager's clusters.
@@ -113,7 +97,7 @@ async fn run(
     mqsc: &str,
     tolerated: u32,
 ) -> Result<RunMqscResponse, Failure> {
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     let answer = admin.run_mqsc(&connected.queue_manager(), mqsc).await?;
     checked(answer, object, tolerated)
 }

@@ -8,6 +8,7 @@ use super::dlq::span;
 use crate::cli::xa::XaCommand;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::table;
 
 pub(crate) async fn run(invocation: &mut Invocation, command: XaCommand) -> Result<(), Failure> {
     let (args, action, done) = match command {
@@ -29,7 +30,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: XaCommand) -> Resu
         user: args.owner,
         action: action.to_owned(),
     };
-    connected.client.admin().call(request).await?;
+    connected.admin().call(request).await?;
     invocation.output.answer(
         &format!("branch {xid} is {done}"),
         &json!({"xid": xid, "result": done}),
@@ -40,7 +41,7 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     let queue_manager = connected.queue_manager();
     let request = ListBranchesRequest { queue_manager };
-    let all = connected.client.admin().call(request).await?.branches;
+    let all = connected.admin().call(request).await?.branches;
     if !invocation.output.is_text() {
         let document = |it: &XaBranch| {
             json!({
@@ -52,19 +53,14 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
             .output
             .document(&Vec::from_iter(all.iter().map(document)));
     }
-    let row = |it: XaBranch| {
-        vec![
-            span(it.age_ms / 1000),
-            it.state,
-            it.puts.to_string(),
-            it.gets.to_string(),
-            it.user,
-            it.application,
-            it.xid,
-        ]
-    };
-    let heading = ["AGE", "STATE", "PUTS", "GETS", "USER", "APPLICATION", "XID"];
-    invocation
-        .output
-        .table(&heading, &Vec::from_iter(all.into_iter().map(row)))
+    let table = table!(all, |it| {
+        "AGE" => span(it.age_ms / 1000),
+        "STATE" => it.state,
+        "PUTS" => it.puts,
+        "GETS" => it.gets,
+        "USER" => it.user,
+        "APPLICATION" => it.application,
+        "XID" => it.xid,
+    });
+    table.print(&mut invocation.output)
 }

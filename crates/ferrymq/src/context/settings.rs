@@ -51,13 +51,8 @@ impl Settings {
     pub(crate) fn of_context(context: &Context, origin: &str) -> Result<Self, Failure> {
         let values = context.values()?;
         let setting = |(key, variable): (&str, &'static str)| {
-            Some((
-                variable,
-                Setting {
-                    value: values.get(key)?.clone(),
-                    origin: origin.to_owned(),
-                },
-            ))
+            let (value, origin) = (values.get(key)?.clone(), origin.to_owned());
+            Some((variable, Setting { value, origin }))
         };
         Ok(Self(KEYS.into_iter().filter_map(setting).collect()))
     }
@@ -102,13 +97,8 @@ impl Settings {
             .map(|(_, variable)| variable)
             .chain(ConnectionOptions::ROUTE_VARIABLES);
         let setting = |variable| {
-            Some((
-                variable,
-                Setting {
-                    value: environment.get(variable)?,
-                    origin: ENVIRONMENT.to_owned(),
-                },
-            ))
+            let (value, origin) = (environment.get(variable)?, ENVIRONMENT.to_owned());
+            Some((variable, Setting { value, origin }))
         };
         let mut settings = Self(variables.filter_map(setting).collect());
         // Only the first route counts; the last two variables form one.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ferrymq_operations::Operations as _;
 use ferrymq_replica::sim::{open_stopped, stopped_log_end};
 use ferrymq_store::RecoveredRow;
-use ferrymq_store_rocksdb::{Kv, RocksOptions};
+use ferrymq_store_rocksdb::Kv;
 
 use super::cluster::{Cluster, ensure};
 use super::damage::store;
@@ -104,14 +104,9 @@ fn rows(store: &Path, end: u64) -> Verdict<Vec<(RecoveredRow, Option<Bytes>)>> {
 }
 
 fn definitions(data: &Path) -> Verdict<Vec<(Bytes, Bytes)>> {
-    const TABLE: &str = "definitions";
-    let state = Kv::open_read_only(
-        &data.join("metadata/state"),
-        &[TABLE],
-        RocksOptions::DEFAULTS,
-    )?;
+    let state = Kv::open_read_only(&data.join("metadata/state"), "definitions")?;
     let mut rows = Vec::new();
-    state.scan(TABLE, &[], None, &mut |key, value| {
+    state.scan(&mut |key, value| {
         if key != PROGRESS {
             rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
         }

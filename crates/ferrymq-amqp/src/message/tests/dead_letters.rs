@@ -20,7 +20,7 @@ pub(super) fn fail(descriptor: &mut MessageDescriptor, subscription: Option<&str
     };
     let record = descriptor.failure.get_or_insert_default();
     record.die(death, 3);
-    record.intervention.get_or_insert_default().subscriber =
+    record.details.subscriber =
         subscription.map(|name| Subscriber::new("prices".into(), name.into(), true));
 }
 

@@ -111,12 +111,6 @@ requests! {
     /// Lists a page of the groups of dead letters.
     DeadGroups { after: Option<DeadGroupPlace>, limit: u32 } -> DeadGroups(Vec<DeadGroup>), |_| Query;
 
-    /// Where each group begins.
-    FirstOfGroups(Vec<DeadGroupPlace>) -> Positions(Vec<Sequence>), |_| Query;
-
-    /// The subscription where each group failed.
-    SubscribersOfGroups(Vec<DeadGroupPlace>) -> Subscribers(Vec<Option<Arc<Subscriber>>>), |_| Query;
-
     /// Counts dead letters, for monitoring.
     DeadLetterStatistics -> DeadLetterStatistics(Box<api::DeadLetterStatistics>), |_| Query;
 

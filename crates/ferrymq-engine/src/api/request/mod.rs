@@ -147,8 +147,8 @@ request_enum! {
     AlterQueue Clear CloseQueue ReopenQueue ReleaseFault GiveRetained DeleteSubscription
     ClearRetained QueueStatistics StatisticsOf DynamicQueues FindDynamic OpenQueues TopicStatus
     DurableQueues Uncommitted GetUnitOfWork OutcomeWindow Branches BranchCounts Dump Account
-    ListMessages LocateMessage MessageState CountStates FindDead DeadGroups FirstOfGroups
-    SubscribersOfGroups DeadLetterStatistics Alerts RuleHits AffectedBy TakeOverdue RetrySources
+    ListMessages LocateMessage MessageState CountStates FindDead DeadGroups
+    DeadLetterStatistics Alerts RuleHits AffectedBy TakeOverdue RetrySources
     UndoSources MovePage ResumeOperation Import PlanJob ControlJob Jobs
     // cluster.rs
     SetMembers SetDeleted WatchPresence SetPresence DrainAll PauseMoves ArrivedAfter MoveCounts

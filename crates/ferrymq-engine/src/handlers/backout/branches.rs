@@ -24,9 +24,8 @@ impl BackoutHandler<'_> {
             .ok_or(ReasonCode::UOW_NOT_AVAILABLE)?;
         if let Err(why) = self.transactions.branches().check_new(&branch, open) {
             let cause = AttributedCause {
-                // These refuse every branch, and must not turn a whole queue into dead letters.
-                released: [ReasonCode::NODES_TOO_OLD, ReasonCode::LIMIT_EXCEEDED]
-                    .contains(&why.reason),
+                // The limit refuses every branch, and must not turn a whole queue into dead letters.
+                released: why.reason == ReasonCode::LIMIT_EXCEEDED,
                 ..AttributedCause::call_failed(Some(&why))
             };
             self.back_out_unit(step, id, &cause);

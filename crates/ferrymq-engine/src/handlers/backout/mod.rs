@@ -13,44 +13,22 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Answer, AttributedCause, ConnectionId, FailedCalls, Failure, Reply, State, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::relocation::{Apart, Plan, relocation_handler};
-use crate::jobs::Jobs;
-use crate::journal::{Journal, Producer, earlier};
+use crate::journal::{Producer, earlier};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
-use crate::queues::{Cause, Failed, Queues};
-use crate::redistribution::Redistribution;
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::{Seen, Transactions, blame, evidence_of};
+use crate::queues::{Cause, Failed};
+use crate::transactions::{Seen, blame, evidence_of};
 
 handler! {
     BackoutHandler, backout_handler! in backout;
     reads {}
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
+        catalog, journal, bodies, queues, routes, connections, transactions, topics, jobs, dead_letters, events, requests, redistribution
     }
 }
 
@@ -165,7 +143,7 @@ impl BackoutHandler<'_> {
             }
             let seen = unit.seen(&locked);
             if seen == Seen::Yes {
-                self.redistribution.note_failure(sequence, step.now);
+                self.redistribution.note_failure(queue, sequence);
             }
             let attempted =
                 seen != Seen::No && !(cause.released && self.queues.may_release(queue, sequence));
@@ -218,12 +196,8 @@ impl BackoutHandler<'_> {
                 ),
                 // It moves when its row has been read. Until then a crash finds what is journaled below.
                 (Some(failed), None) => {
-                    plan.apart.push(Apart {
-                        queue,
-                        sequence,
-                        row: None,
-                        why: failed.clone().leaving(),
-                    });
+                    plan.apart
+                        .push(Apart::unread(queue, sequence, failed.clone().leaving()));
                     false
                 }
                 (None, _) => false,
@@ -257,11 +231,7 @@ impl BackoutHandler<'_> {
             let is_held = self.queues.is_held(queue, sequence);
             // If it is held, that is in the plan.
             if to_journal && !is_held {
-                plan.changes.push(Change::SetDeliveryCount {
-                    queue,
-                    sequence,
-                    delivery,
-                });
+                plan.changes.push(delivery.change(queue, sequence));
             }
             returned.push((queue, sequence, count, due, to_journal));
         }

@@ -47,12 +47,9 @@ impl MoveHandler<'_> {
                 match self.bodies.row_at_hand(sequence, &entry, None) {
                     Some(row) => relocation_handler!(self)
                         .plan_expired(step, queue, sequence, row, &mut plan),
-                    None => plan.apart.push(Apart {
-                        queue,
-                        sequence,
-                        row: None,
-                        why: Leaving::Expired,
-                    }),
+                    None => plan
+                        .apart
+                        .push(Apart::unread(queue, sequence, Leaving::Expired)),
                 }
             } else {
                 silent.push((queue, sequence));

@@ -6,48 +6,28 @@ mod reroute;
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AccountReason, Change, DeliveryCount, Message, MessageRow, ObjectId, Position, QueueName,
-    ReasonCode, Sequence,
+    AccountReason, DeliveryCount, Message, MessageRow, ObjectId, Position, QueueName, ReasonCode,
+    Sequence,
 };
 
 use super::handler;
 use crate::api::{Failure, Got, RequestId, State, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::entry::{Entry, new_entry, row_of};
-use crate::events::Events;
+use crate::entry::{Entry, new_entry};
 use crate::handlers::availability::availability_handler;
 use crate::handlers::events::event_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::relocation::{Apart, Plan, relocation_handler};
-use crate::jobs::Jobs;
-use crate::journal::{Detail, Journal, Note};
+use crate::journal::{Detail, Note};
 use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX};
-use crate::queues::{Failed, Leaving, Queues};
-use crate::requests::{FetchedFor, LeavingRead, Reader, Requests, RowsFor};
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::queues::{Failed, Leaving};
+use crate::requests::{FetchedFor, LeavingRead, Reader, RowsFor};
 use crate::work::BTreeMap;
 
 handler! {
     MoveHandler, move_handler! in moves;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-    }
+    writes { catalog, journal, bodies, queues, routes, connections, topics, jobs, dead_letters, events, requests }
 }
 
 impl MoveHandler<'_> {
@@ -74,13 +54,8 @@ impl MoveHandler<'_> {
                 }
                 Some(row) => {
                     let mut plan = Plan::alone(None);
-                    relocation_handler!(self).plan_leaving(
-                        step,
-                        (queue, sequence),
-                        row,
-                        why,
-                        &mut plan,
-                    );
+                    let place = (queue, sequence);
+                    relocation_handler!(self).plan_leaving(step, place, row, why, &mut plan);
                     last = last.max(self.carry_out(step, plan));
                 }
                 None => unread.entry(queue).or_default().push((sequence, why)),
@@ -135,13 +110,8 @@ impl MoveHandler<'_> {
             if !self.bodies.lacks_body(sequence, &entry, &row)
                 && let Some(why) = missing.remove(&sequence)
             {
-                relocation_handler!(self).plan_leaving(
-                    step,
-                    (queue, sequence),
-                    row,
-                    why,
-                    &mut plan,
-                );
+                let place = (queue, sequence);
+                relocation_handler!(self).plan_leaving(step, place, row, why, &mut plan);
             }
         }
         self.carry_out(step, plan);
@@ -206,26 +176,21 @@ impl MoveHandler<'_> {
                 let Some(entry) = self.queues.entry(queue, sequence) else {
                     continue;
                 };
-                let is_fault = is_served && failed.reason() == ReasonCode::QUEUE_FAULTED;
+                let is_fault = is_served && failed.reason == ReasonCode::QUEUE_FAULTED;
                 let is_purged = is_served && self.queues.is_purged(queue, sequence);
                 if entry.state != State::Poison || is_fault || is_purged {
                     // It is being read, or could not be; or it waits for an operator.
                     continue;
                 }
                 let is_over = is_served
-                    && failed.reason() == BACKOUT_THRESHOLD_REACHED
+                    && failed.reason == BACKOUT_THRESHOLD_REACHED
                     && !self.queues.is_poisoned(self.catalog, queue, &entry);
                 if is_over {
                     availability_handler!(self).show(queue, sequence, Position::ZERO);
                     self.dead_letters.retry_poison_at(step.now);
                     continue;
                 }
-                apart.push(Apart {
-                    queue,
-                    sequence,
-                    row: None,
-                    why: failed.leaving(),
-                });
+                apart.push(Apart::unread(queue, sequence, failed.leaving()));
             }
         }
         self.leave_apart(step, apart);
@@ -234,12 +199,8 @@ impl MoveHandler<'_> {
     pub(crate) fn restore(&mut self, step: &mut Step<'_>, name: QueueName, got: Got) -> Position {
         let mut sequence = self.journal.next_sequence();
         let mut entry = new_entry(&got.message, sequence, State::Available);
-        let queue = self
-            .catalog
-            .qmgr()
-            .resolve_for_input(&name)
-            .ok()
-            .map(|(local, _)| local.base.id);
+        let resolved = self.catalog.qmgr().resolve_for_input(&name);
+        let queue = resolved.ok().map(|(local, _)| local.base.id);
         let Some(queue) = queue.filter(|id| self.queues.get(*id).is_some_and(|q| !q.is_closed()))
         else {
             let mut plan = Plan::default();
@@ -271,19 +232,11 @@ impl MoveHandler<'_> {
             && self.catalog.is_temporary_queue(&name)
             && self.catalog.check_storable(length).is_ok();
         let mut changes = Vec::new();
-        if entry.is_persistent() {
-            let (row, body) = (row_of(&got.message, entry.body), got.message.body.clone());
-            self.queues
-                .changes_of_put(queue, sequence, row, Some(body), &mut changes);
-            if got.backout_count > 0 {
-                entry.journaled_count = got.backout_count;
-                let delivery = DeliveryCount::of(got.backout_count);
-                changes.push(Change::SetDeliveryCount {
-                    queue,
-                    sequence,
-                    delivery,
-                });
-            }
+        self.queues
+            .store(queue, sequence, &entry, &got.message, &mut changes);
+        if entry.is_persistent() && got.backout_count > 0 {
+            entry.journaled_count = got.backout_count;
+            changes.push(DeliveryCount::of(got.backout_count).change(queue, sequence));
         }
         let position = self.journal.write_any(step, changes);
         self.queues.count_put(queue, step.now);
@@ -350,11 +303,8 @@ impl MoveHandler<'_> {
         sequence: Sequence,
         row: Box<MessageRow>,
     ) {
-        let failed = Failed::new(
-            BACKOUT_THRESHOLD_REACHED,
-            "delivered too often without a commit",
-            "",
-        );
+        let cause = "delivered too often without a commit";
+        let failed = Failed::new(BACKOUT_THRESHOLD_REACHED, cause, "");
         let mut plan = Plan::default();
         relocation_handler!(self).plan_failed(step, queue, sequence, row, failed, &mut plan);
         self.carry_out(step, plan);

@@ -111,7 +111,7 @@ impl MoveHandler<'_> {
     }
 
     fn has_room(&self, queue: ObjectId) -> bool {
-        let definition = self.queues.get(queue).and_then(|q| q.definition());
+        let definition = self.queues.definition(queue);
         definition.is_none_or(|it| self.queues.check_room(it, 0) != Err(ReasonCode::Q_FULL))
     }
 

@@ -10,15 +10,14 @@
 use ferrymq_objects::PublicationDelivery;
 use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{
-    AccountReason, Message, MessageDescriptor, MessageId, Persistence, Property, PropertyValue,
-    QueueManagerName, QueueName, ReasonCode, Timestamp,
+    Message, MessageDescriptor, MessageId, PropertyValue, QueueManagerName, QueueName, ReasonCode,
+    Timestamp,
 };
 
 use super::CopyHandler;
-use super::copies::{Copies, Publication};
+use super::copies::{Copies, Publication, flag};
 use crate::api::{Failure, ObjectName, Step};
-use crate::journal::{Detail, Note};
-use crate::topics::{PUBLICATIONS, PublishedTo, TOPIC_PROPERTY, VERSION_PROPERTY, lacks_receiver};
+use crate::topics::{PUBLICATIONS, PublishedTo, VERSION_PROPERTY, lacks_receiver};
 
 /// It is to be retained there too.
 const HEARD_RETAINED_PROPERTY: &str = "mqps.Retain";
@@ -70,29 +69,14 @@ impl Publication {
     ) -> Result<Message, ReasonCode> {
         let mut message = self.message.clone();
         let d = &mut message.descriptor;
-        let mut properties: Vec<Property> = d.properties.iter().cloned().collect();
-        let topic = PropertyValue::String(self.topic.as_str().to_owned());
         let millis = |at: Timestamp| PropertyValue::Int64(at.as_millis().cast_signed());
-        for (name, value) in [
-            (TOPIC_PROPERTY, Some(topic)),
-            (
-                HEARD_RETAINED_PROPERTY,
-                retain.then_some(PropertyValue::Boolean(true)),
-            ),
-            (
-                RETAINED_ONLY_PROPERTY,
-                self.is_retained.then_some(PropertyValue::Boolean(true)),
-            ),
+        d.properties = self.with_topic([
+            (HEARD_RETAINED_PROPERTY, flag(retain)),
+            (RETAINED_ONLY_PROPERTY, flag(self.is_retained)),
             (VERSION_PROPERTY, self.version.map(PropertyValue::Int64)),
             (DUE_PROPERTY, due.map(millis)),
             (ACCEPTED_PROPERTY, accepted.map(millis)),
-        ] {
-            properties.extend(value.map(|value| Property {
-                name: name.to_owned(),
-                value,
-            }));
-        }
-        d.properties = d.properties.replaced(properties)?;
+        ])?;
         if !JmsView::new(d).has_senders_id() {
             d.message_id = MessageId::NONE;
         }
@@ -161,16 +145,10 @@ impl CopyHandler<'_> {
                     let object = format!("{} (for {other}: {reason})", publication.topic);
                     return Err(Failure::of(ReasonCode::PUBLICATION_FAILURE, &object));
                 }
-                Err(reason) => copies.give_up(Note {
-                    message_id: publication.message.descriptor.message_id,
-                    from: name.queue,
-                    to: None,
-                    reason: AccountReason::Discarded(reason),
-                    who: format!("publication for queue manager {other}"),
-                    cause_hash: 0,
-                    durable: publication.message.descriptor.persistence == Persistence::Persistent,
-                    detail: Detail::default(),
-                }),
+                Err(reason) => {
+                    let who = format!("publication for queue manager {other}");
+                    copies.give_up(publication, name.queue, reason, who);
+                }
             }
         }
         Ok(sharing)

@@ -9,7 +9,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{
-    BodyId, DeadLetterHeader, Message, MessageId, ObjectId, Persistence, Properties, Property,
+    AccountReason, BodyId, Message, MessageId, ObjectId, Persistence, Properties, Property,
     PropertyValue, QueueName, ReasonCode, ReportOptions, Timestamp, TopicString, UnitOfWorkId,
 };
 
@@ -17,15 +17,15 @@ use super::{CopyHandler, PublishHandler};
 use crate::api::{Failure, ObjectName, Put, State, Step};
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
-use crate::dead_letters::{record_header, record_long_destination};
+use crate::dead_letters::record_header;
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Checked, LastCheck, Report, routing_handler, set_reply_to};
-use crate::journal::{Journal, Note};
+use crate::journal::{Detail, Journal, Note};
 use crate::queues::Queues;
-use crate::redefinitions::{Since, record_refusal};
+use crate::redefinitions::Since;
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -59,6 +59,11 @@ pub(crate) struct Publication {
     pub(crate) common_properties: OnceCell<Result<Properties, ReasonCode>>,
 }
 
+/// The value of a property that is either true or absent.
+pub(super) fn flag(is_set: bool) -> Option<PropertyValue> {
+    is_set.then_some(PropertyValue::Boolean(true))
+}
+
 impl Publication {
     /// The properties of a subscriber's copy: 2478 if they become too many or too long.
     fn properties(&self, subscription: &Subscription) -> Result<Properties, ReasonCode> {
@@ -75,23 +80,29 @@ impl Publication {
     }
 
     fn properties_with(&self, user_data: &str) -> Result<Properties, ReasonCode> {
+        let user_data =
+            (!user_data.is_empty()).then(|| PropertyValue::String(user_data.to_owned()));
+        self.with_topic([
+            (USER_DATA_PROPERTY, user_data),
+            (RETAINED_PROPERTY, flag(self.is_retained)),
+        ])
+    }
+
+    /// The publisher's properties, the topic, and those of `more` that have a value.
+    pub(super) fn with_topic(
+        &self,
+        more: impl IntoIterator<Item = (&'static str, Option<PropertyValue>)>,
+    ) -> Result<Properties, ReasonCode> {
+        let topic = PropertyValue::String(self.topic.as_str().to_owned());
+        let added = [(TOPIC_PROPERTY, Some(topic))].into_iter().chain(more);
+        let added = added.filter_map(|(name, value)| {
+            value.map(|value| Property {
+                name: name.to_owned(),
+                value,
+            })
+        });
         let own = &self.message.descriptor.properties;
-        let text = |name: &str, value: &str| Property {
-            name: name.to_owned(),
-            value: PropertyValue::String(value.to_owned()),
-        };
-        let mut all: Vec<Property> = own.iter().cloned().collect();
-        all.push(text(TOPIC_PROPERTY, self.topic.as_str()));
-        if !user_data.is_empty() {
-            all.push(text(USER_DATA_PROPERTY, user_data));
-        }
-        if self.is_retained {
-            all.push(Property {
-                name: RETAINED_PROPERTY.to_owned(),
-                value: PropertyValue::Boolean(true),
-            });
-        }
-        own.replaced(all)
+        own.replaced(own.iter().cloned().chain(added).collect())
     }
 
     /// What a subscriber gets, before it is known what its queue says. Except from or to JMS, each copy has an id of its own.
@@ -142,6 +153,19 @@ pub(crate) struct Addressed {
     pub(crate) is_sent_early: bool,
 }
 
+impl Addressed {
+    const fn new(queue: ObjectId, message: Message) -> Self {
+        Self {
+            queue,
+            message,
+            is_demoted: false,
+            report: None,
+            retains: None,
+            is_sent_early: false,
+        }
+    }
+}
+
 /// The copies of one publication.
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
@@ -179,10 +203,7 @@ impl Room {
 }
 
 const fn is_persistent(message: &Message) -> bool {
-    match message.descriptor.persistence {
-        Persistence::Persistent => true,
-        Persistence::NonPersistent => false,
-    }
+    matches!(message.descriptor.persistence, Persistence::Persistent)
 }
 
 /// Bytes of a persistent message in a write set, without its body.
@@ -241,9 +262,24 @@ impl Copies {
         self.addressed.len() > self.dead
     }
 
-    /// A copy that nobody has to have is given up, and accounted for.
-    pub(super) fn give_up(&mut self, note: Note) {
-        self.notes.push(note);
+    /// Discards a copy for the queue `from` that nobody has to have, with an entry in the message log.
+    pub(super) fn give_up(
+        &mut self,
+        publication: &Publication,
+        from: QueueName,
+        reason: ReasonCode,
+        who: String,
+    ) {
+        self.notes.push(Note {
+            message_id: publication.message.descriptor.message_id,
+            from,
+            to: None,
+            reason: AccountReason::Discarded(reason),
+            who,
+            cause_hash: 0,
+            durable: is_persistent(&publication.message),
+            detail: Detail::default(),
+        });
     }
 
     /// Gives the persistent copies one stored body, if there are several.
@@ -357,22 +393,15 @@ impl CopyHandler<'_> {
         copies: &mut Copies,
     ) -> Result<(), ReasonCode> {
         let refusal = match self.check_copy(step, &message, name, subscription, copies) {
-            Ok(mut checked) => match copies.plan(self.queues, checked.queue) {
-                Ok(()) => {
-                    let beside = (checked.message.total_length() as u64).saturating_add(ROW_BYTES);
-                    let report = routing_handler!(self).report_arrival(step, &mut checked, beside);
-                    copies.addressed.push(Addressed {
-                        queue: checked.queue,
-                        is_demoted: is_persistent(&message) && !is_persistent(&checked.message),
-                        message: checked.message,
-                        report,
-                        retains: None,
-                        is_sent_early: false,
-                    });
-                    return Ok(());
-                }
-                Err(reason) => reason,
-            },
+            Ok(mut checked) => {
+                let beside = (checked.message.total_length() as u64).saturating_add(ROW_BYTES);
+                copies.addressed.push(Addressed {
+                    report: routing_handler!(self).report_arrival(step, &mut checked, beside),
+                    is_demoted: is_persistent(&message) && !is_persistent(&checked.message),
+                    ..Addressed::new(checked.queue, checked.message)
+                });
+                return Ok(());
+            }
             Err(failure) => failure.reason,
         };
         if !may_dead_letter {
@@ -382,24 +411,18 @@ impl CopyHandler<'_> {
         let (queue, message) = dead.map_err(|_| refusal)?;
         copies.plan(self.queues, queue).map_err(|_| refusal)?;
         copies.dead = copies.dead.saturating_add(1);
-        copies.addressed.push(Addressed {
-            queue,
-            message,
-            is_demoted: false,
-            report: None,
-            retains: None,
-            is_sent_early: false,
-        });
+        copies.addressed.push(Addressed::new(queue, message));
         Ok(())
     }
 
+    /// Checks a copy against its queue, and plans room for it there.
     fn check_copy(
         &mut self,
         step: &mut Step<'_>,
         message: &Message,
         name: &ObjectName,
         subscription: Option<&Subscription>,
-        copies: &Copies,
+        copies: &mut Copies,
     ) -> Result<Checked, Failure> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let wish = Wish {
@@ -419,87 +442,50 @@ impl CopyHandler<'_> {
         if route.queue.definition_type == DefinitionType::TemporaryDynamic {
             put.persistence = Some(Persistence::NonPersistent);
         }
-        routing_handler!(self).check_put(step, put, &route)
+        let checked = routing_handler!(self).check_put(step, put, &route)?;
+        copies.plan(self.queues, checked.queue)?;
+        Ok(checked)
     }
 
     /// A copy as it goes to the dead-letter queue.
     fn dead_copy(
         &mut self,
         step: &Step<'_>,
-        message: Message,
+        mut message: Message,
         name: &ObjectName,
         reason: ReasonCode,
     ) -> Result<(ObjectId, Message), ReasonCode> {
-        let me = self.catalog.qmgr().attributes.name.to_string();
-        let queue_manager = name
-            .queue_manager
-            .as_ref()
-            .map_or(me.as_str(), AsRef::as_ref);
-        let mut descriptor = message.descriptor;
-        set_reply_to(self.catalog, &mut descriptor);
-        record_refusal(self.catalog, &mut descriptor, reason);
-        let header = DeadLetterHeader::wrap(
-            &mut descriptor,
-            &message.header,
-            reason,
+        let me = &self.catalog.qmgr().attributes.name;
+        let destination = (
             name.queue.as_str(),
-            queue_manager,
-            &me,
-            step.now,
+            name.queue_manager.as_ref().unwrap_or(me).as_str(),
         );
-        record_long_destination(self.catalog, &mut descriptor, &header, name.queue.as_str());
+        set_reply_to(self.catalog, &mut message.descriptor);
+        routing_handler!(self).make_dead_letter(step, &mut message, destination, reason);
         if is_managed(&name.queue)
             && name.queue_manager.is_none()
             && let Ok(queue) = self.catalog.local(&name.queue)
         {
-            let here = &self.catalog.qmgr().attributes.name;
-            record_header(&mut descriptor, &header, here, self.catalog.myself());
-            if let Some(record) = &mut descriptor.failure {
+            record_header(
+                &mut message.descriptor,
+                &message.header,
+                me,
+                self.catalog.myself(),
+            );
+            if let Some(record) = &mut message.descriptor.failure {
                 self.queues.note_subscriber(queue, record);
             }
         }
-        if descriptor.message_id.is_none() {
-            descriptor.message_id = self.journal.next_message_id(self.catalog);
-        }
-        let dead = Message {
-            descriptor,
-            header,
-            body: message.body,
-        };
         let (target, dead) =
-            routing_handler!(self).address_dead_letter(step, ObjectId::ZERO, dead)?;
+            routing_handler!(self).address_dead_letter(step, ObjectId::ZERO, message)?;
         Ok((target.base.id, dead))
     }
 
-    /// Adds the copy that is kept for subscriptions to come.
-    fn add_retained_copy(
-        &mut self,
-        step: &mut Step<'_>,
-        queue: &LocalQueue,
-        message: &Message,
-        topic: &TopicString,
-        copies: &mut Copies,
-    ) -> Result<(), ReasonCode> {
-        let name = ObjectName::local(queue.base.name.clone());
-        let checked = self.check_copy(step, message, &name, None, copies);
-        let checked = checked.map_err(|failure| failure.reason)?;
-        copies.plan(self.queues, checked.queue)?;
-        copies.addressed.push(Addressed {
-            queue: checked.queue,
-            message: checked.message,
-            is_demoted: false,
-            report: None,
-            retains: Some(topic.clone()),
-            is_sent_early: false,
-        });
-        Ok(())
-    }
-
     /// The queue of retained publications.
-    fn retained_queue(&mut self, step: &mut Step<'_>) -> Result<LocalQueue, ReasonCode> {
+    fn retained_queue(&mut self, step: &mut Step<'_>) -> Result<QueueName, ReasonCode> {
         let name = QueueName::new(RETAINED_QUEUE).map_err(|_| ReasonCode::UNEXPECTED_ERROR)?;
         match self.catalog.qmgr().queues.get(&name) {
-            Some(Queue::Local(local)) => return Ok(local.clone()),
+            Some(Queue::Local(_)) => return Ok(name),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                 return Err(ReasonCode::OBJECT_TYPE_ERROR);
             }
@@ -512,7 +498,7 @@ impl CopyHandler<'_> {
         let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;
         let position = self.journal.write(step, vec![change]);
         self.queues.changed(definition.base.id, position);
-        Ok(definition)
+        Ok(name)
     }
 
     /// Plans that a publication is kept, in the place of the one before it.
@@ -525,23 +511,24 @@ impl CopyHandler<'_> {
         let queue = self.retained_queue(step)?;
         let mut message = publication.message.clone();
         let d = &mut message.descriptor;
-        let was_persistent = d.persistence == Persistence::Persistent;
-        let mut properties: Vec<Property> = d.properties.iter().cloned().collect();
-        let mut add = |name: &str, value| {
-            let name = name.to_owned();
-            properties.push(Property { name, value });
-        };
-        let topic = publication.topic.as_str().to_owned();
-        add(TOPIC_PROPERTY, PropertyValue::String(topic));
-        add(PERSISTENCE_PROPERTY, PropertyValue::Boolean(was_persistent));
-        if let Some(version) = publication.version {
-            add(VERSION_PROPERTY, PropertyValue::Int64(version));
-        }
-        d.properties = d.properties.replaced(properties)?;
+        let was_persistent = PropertyValue::Boolean(d.persistence == Persistence::Persistent);
+        d.properties = publication.with_topic([
+            (PERSISTENCE_PROPERTY, Some(was_persistent)),
+            (
+                VERSION_PROPERTY,
+                publication.version.map(PropertyValue::Int64),
+            ),
+        ])?;
         d.persistence = Persistence::Persistent;
         // It arrives nowhere yet, and whoever gets it will be another message.
         d.report = ReportOptions::NONE;
-        self.add_retained_copy(step, &queue, &message, &publication.topic, copies)
+        let checked = self.check_copy(step, &message, &ObjectName::local(queue), None, copies);
+        let checked = checked.map_err(|failure| failure.reason)?;
+        copies.addressed.push(Addressed {
+            retains: Some(publication.topic.clone()),
+            ..Addressed::new(checked.queue, checked.message)
+        });
+        Ok(())
     }
 }
 

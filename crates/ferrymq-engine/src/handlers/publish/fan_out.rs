@@ -4,13 +4,12 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, PublicationDelivery, UseDlq};
-use ferrymq_types::{AccountReason, Message, Persistence, ReasonCode, Timestamp};
+use ferrymq_types::{Message, Persistence, ReasonCode, Timestamp};
 
 use super::cluster::{ACCEPTED_PROPERTY, is_retained_only, time_of};
 use super::{Copies, CopyHandler, Publication, without_publication};
 use crate::api::{ConnectionId, Failure, ObjectName, Step};
 use crate::handlers::routing::check_descriptor;
-use crate::journal::{Detail, Note};
 use crate::topics::{PUBLICATION_REACH_MAX, PublishedTo, Topics, version_of};
 
 /// The connection that publishes, and its JMS client id.
@@ -186,16 +185,13 @@ impl CopyHandler<'_> {
                 let object = format!("{} (subscription {name}: {reason})", publication.topic);
                 return Err(Failure::of(ReasonCode::PUBLICATION_FAILURE, &object));
             }
-            copies.give_up(Note {
-                message_id: publication.message.descriptor.message_id,
-                from: self.catalog.storable(&subscription.destination().queue),
-                to: None,
-                reason: AccountReason::Discarded(reason),
-                who: format!("publication for subscription {name}"),
-                cause_hash: 0,
-                durable: publication.message.descriptor.persistence == Persistence::Persistent,
-                detail: Detail::default(),
-            });
+            let from = self.catalog.storable(&subscription.destination().queue);
+            copies.give_up(
+                publication,
+                from,
+                reason,
+                format!("publication for subscription {name}"),
+            );
         }
         Ok(())
     }

@@ -13,19 +13,10 @@ use super::handler;
 use crate::api::{
     Answer, ConnectionId, Failure, Object, Put, PutDone, Reply, Step, with_destination,
 };
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::put::set_context;
 use crate::handlers::routing::routing_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::routes::Routes;
-use crate::topics::{PublishedTo, Topics, resolve_topic, topic_of_alias};
-use crate::transactions::Transactions;
+use crate::topics::{PublishedTo, resolve_topic, topic_of_alias};
 use copies::PUBLICATION_PROPERTIES;
 
 pub(crate) use cluster::is_retained_there;
@@ -34,33 +25,13 @@ pub(crate) use copies::{Copies, Publication, Room};
 handler! {
     PublishHandler, publish_handler! in publish;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-    }
+    writes { catalog, journal, bodies, queues, routes, connections, transactions, topics, jobs, dead_letters }
 }
 
 handler! {
     CopyHandler, copy_handler! in publish;
-    reads {
-        bodies: Bodies,
-        topics: Topics,
-    }
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        queues: Queues,
-        routes: Routes,
-        dead_letters: DeadLetters,
-    }
+    reads { bodies, topics }
+    writes { catalog, journal, queues, routes, dead_letters }
 }
 
 impl PublishHandler<'_> {

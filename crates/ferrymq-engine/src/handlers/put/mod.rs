@@ -23,41 +23,22 @@ use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
 use crate::channels::Channels;
 use crate::connections::Connections;
-use crate::dead_letters::{DeadLetters, embedded_header, note_refusal, record_channel};
+use crate::dead_letters::{embedded_header, note_refusal, record_channel};
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::{LastCheck, Report, routing_handler};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Known, Queues};
+use crate::queues::Known;
 use crate::redefinitions::{Since, has_putter};
-use crate::redistribution::Redistribution;
-use crate::routes::{Routes, Wish};
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::routes::Wish;
 use placement::Pin;
 
 pub(crate) use context::set_context;
 
 handler! {
     PutHandler, put_handler! in put;
-    reads {
-        catalog: Catalog,
-        topics: Topics,
-        channels: Channels,
-    }
-    writes {
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        redistribution: Redistribution,
-    }
+    reads { catalog, topics, channels }
+    writes { journal, bodies, queues, routes, connections, transactions, jobs, dead_letters, redistribution }
 }
 
 /// Which answers to puts name the resolved queue and queue manager.
@@ -191,55 +172,29 @@ impl PutHandler<'_> {
             }
             None => {}
         }
-        let position = match (syncpoint, report) {
-            (Some(unit), report) => {
-                commit_handler!(self).put_in_unit(
-                    unit,
-                    checked.queue,
-                    checked.message,
-                    checked.is_demoted,
-                    bytes,
-                    write_bytes,
-                );
-                self.transactions.delay_last_put(self.queues, unit, due);
-                if let Some(report) = report {
-                    commit_handler!(self).report_in_unit(unit, report);
-                }
-                Position::ZERO
+        let (queue, message, is_demoted) = (checked.queue, checked.message, checked.is_demoted);
+        let position = if syncpoint.is_none() && report.is_none() && due.is_none() {
+            self.put_now(step, connection, queue, message, is_demoted, token)
+        } else {
+            // The message, its delay and its report: all or nothing.
+            let unit = syncpoint.unwrap_or_else(|| self.transactions.begin_own(connection));
+            commit_handler!(self).put_in_unit(unit, queue, message, is_demoted, bytes, write_bytes);
+            self.transactions.delay_last_put(self.queues, unit, due);
+            if let Some(report) = report {
+                commit_handler!(self).report_in_unit(unit, report);
             }
-            (None, None) if due.is_none() => self.put_now(
-                step,
-                connection,
-                checked.queue,
-                checked.message,
-                checked.is_demoted,
-                token,
-            ),
-            (None, report) => {
-                // The message, its delay and its report: all or nothing.
-                let record = match token {
-                    Some(id) => CommitRecord::Token(UnitOfWorkRow {
-                        id,
-                        outcome: UnitOfWorkOutcome::Committed,
-                        time: step.now,
-                        message_id: Some(checked.done.message_id),
-                    }),
-                    None => CommitRecord::Nothing,
-                };
-                let unit = self.transactions.begin_own(connection);
-                commit_handler!(self).put_in_unit(
-                    unit,
-                    checked.queue,
-                    checked.message,
-                    checked.is_demoted,
-                    bytes,
-                    write_bytes,
-                );
-                self.transactions.delay_last_put(self.queues, unit, due);
-                if let Some(report) = report {
-                    commit_handler!(self).report_in_unit(unit, report);
-                }
-                commit_handler!(self).commit_unit(step, unit, record)
+            let record = match token {
+                Some(id) => CommitRecord::Token(UnitOfWorkRow {
+                    id,
+                    outcome: UnitOfWorkOutcome::Committed,
+                    time: step.now,
+                    message_id: Some(checked.done.message_id),
+                }),
+                None => CommitRecord::Nothing,
+            };
+            match syncpoint {
+                Some(_) => Position::ZERO,
+                None => commit_handler!(self).commit_unit(step, unit, record),
             }
         };
         if let Some(to) = moves

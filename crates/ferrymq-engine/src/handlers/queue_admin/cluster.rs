@@ -32,7 +32,7 @@ impl QueueAdminHandler<'_> {
                 q.changed(position);
             }
         }
-        let who = format!("queue manager {}", self.catalog.qmgr().attributes.name);
+        let who = self.catalog.myself();
         for id in self.catalog.queues_without_channel() {
             let is_empty = self
                 .queues

@@ -83,10 +83,7 @@ impl QueueAdminHandler<'_> {
         queue: &QueueName,
         attributes: &Attributes,
     ) -> Answer {
-        let id = self
-            .catalog
-            .local(queue)
-            .map_err(|reason| Failure::of(reason, queue))?;
+        let id = self.catalog.local_of(queue)?;
         provisioning_handler!(self).complete_name(step, queue);
         self.alter_dynamic(step, id, attributes)
             .map_err(|failure| Failure::of(failure.reason, queue))

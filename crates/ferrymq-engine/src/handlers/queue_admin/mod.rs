@@ -11,36 +11,14 @@ use ferrymq_types::{QueueName, ReasonCode};
 
 use super::handler;
 use crate::api::{Answer, Closing, Failure, Reply, RequestId, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{PurgeWaiter, Queues};
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::queues::PurgeWaiter;
 
 pub use set::SETTABLE;
 
 handler! {
     QueueAdminHandler, queue_admin_handler! in queue_admin;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-    }
+    writes { catalog, journal, bodies, queues, routes, connections, topics, jobs, dead_letters, events, requests }
 }
 
 impl QueueAdminHandler<'_> {
@@ -54,7 +32,7 @@ impl QueueAdminHandler<'_> {
     ) -> Result<(), Failure> {
         let id = self.catalog.local_of(queue)?;
         self.queues.check_unused(id)?;
-        let depth = self.queues.get(id).map_or(0, |q| q.depth());
+        let depth = self.queues.depth(id);
         self.purge(step, id, who, Some(PurgeWaiter::Clear(request, depth)));
         Ok(())
     }
@@ -78,7 +56,7 @@ impl QueueAdminHandler<'_> {
         if deletes && self.catalog.qmgr().fails_to(queue).is_some() {
             return Err(Failure::of(ReasonCode::OBJECT_IN_USE, queue));
         }
-        if !purge && self.queues.get(id).is_some_and(|q| q.depth() > 0) {
+        if !purge && self.queues.depth(id) > 0 {
             return Err(Failure::of(ReasonCode::Q_NOT_EMPTY, queue));
         }
         if deletes && self.catalog.is_dynamic(id) {

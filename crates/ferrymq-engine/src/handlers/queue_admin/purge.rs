@@ -79,7 +79,7 @@ impl QueueAdminHandler<'_> {
     /// Returns the position of the queue's last change.
     pub(super) fn retire_if_empty(&mut self, step: &mut Step<'_>, id: ObjectId) -> Position {
         let last = self.queues.last_change(id);
-        if self.queues.get(id).is_some_and(|q| q.depth() > 0) {
+        if self.queues.depth(id) > 0 {
             return last;
         }
         let deleted = self.queues.finish_retiring(self.journal, step, id);

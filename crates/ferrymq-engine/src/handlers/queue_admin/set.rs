@@ -5,6 +5,7 @@ use ferrymq_types::{Position, ReasonCode};
 
 use super::QueueAdminHandler;
 use crate::api::{Alteration, Answer, ConnectionId, Failure, HandleId, Reply, Step};
+use crate::connections::Access;
 
 /// What `MQSET` changes: everything else is for `ALTER`.
 pub const SETTABLE: [&str; 7] = [
@@ -23,8 +24,8 @@ impl QueueAdminHandler<'_> {
     ) -> Answer {
         let open = self
             .connections
-            .handle_for_set(self.queues, connection, handle)?;
-        let name = open.name().queue.clone();
+            .handle_for(self.queues, connection, handle, Access::Set)?;
+        let name = open.name.queue.clone();
         let queue = self
             .catalog
             .qmgr()

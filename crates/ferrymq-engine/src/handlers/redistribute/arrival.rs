@@ -8,8 +8,8 @@ use std::sync::Arc;
 use ferrymq_objects::{ClusterMember, QueueManager};
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
-    FailureRecord, Message, ObjectId, Persistence, Placement, Position, QueueName, ReasonCode,
-    Sequence, UnitOfWorkId,
+    FailureRecord, Message, ObjectId, Persistence, Placement, Position, QueueManagerName,
+    QueueName, ReasonCode, Sequence, UnitOfWorkId,
 };
 
 use super::RedistributeHandler;
@@ -67,11 +67,7 @@ fn inherit_record(catalog: &Catalog, record: &mut FailureRecord, is_bound: bool)
     (record.sent, record.removed) = (None, None);
     if let Some(done) = &mut record.intervention {
         if let Some(moved) = done.moved.as_mut()
-            && let Some(state) = moved
-                .before
-                .intervention
-                .as_mut()
-                .and_then(|it| it.undo.as_mut())
+            && let Some(state) = &mut moved.undo
         {
             state.has_put_queue_manager = true;
             inherit_record(catalog, &mut moved.before, is_bound);
@@ -81,22 +77,22 @@ fn inherit_record(catalog: &Catalog, record: &mut FailureRecord, is_bound: bool)
         } else {
             (done.moved, done.operation) = (None, None);
         }
-        if done.transmission_queue.is_some() {
-            // The queue of that name here may lead elsewhere.
-            record.forbid_return();
-        }
+    }
+    if record.details.transmission_queue.is_some() {
+        // The queue of that name here may lead elsewhere.
+        record.forbid_return();
     }
     inherit_death(catalog.qmgr(), record, is_bound);
     catalog.complete_record_names(record);
 }
 
 impl RedistributeHandler<'_> {
-    /// The batch and the queue of a moved message; `None` unless a member has sent it over the receiver of the uniform cluster.
+    /// The batch, the queue and the sender of a moved message; `None` unless a member has sent it over the receiver of the uniform cluster.
     pub(crate) fn destination(
         &self,
         connection: ConnectionId,
         put: &Put,
-    ) -> Option<(UnitOfWorkId, ObjectId)> {
+    ) -> Option<(UnitOfWorkId, ObjectId, QueueManagerName)> {
         let qmgr = self.catalog.qmgr();
         let mut receivers = self.channels.receivers();
         let receiver = receivers.find(|receiver| receiver.bound == Some(connection))?;
@@ -114,7 +110,7 @@ impl RedistributeHandler<'_> {
             && qmgr.clusters.ways.contains_key(&receiver.row.sender_name)
             && !is_closed(self.catalog, &put.descriptor, name, since);
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
-        Some((put.syncpoint?, queue))
+        Some((put.syncpoint?, queue, receiver.row.sender_name.clone()))
     }
 
     /// Adds the message to its batch. A failure backs the batch out and dead-letters nothing, so the sender keeps the message.
@@ -122,7 +118,7 @@ impl RedistributeHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         connection: ConnectionId,
-        (unit, id): (UnitOfWorkId, ObjectId),
+        (unit, id, sender): (UnitOfWorkId, ObjectId, QueueManagerName),
         put: Put,
         DeliveryState { delivery, pardons }: &DeliveryState,
     ) -> Answer {
@@ -185,10 +181,11 @@ impl RedistributeHandler<'_> {
             message: QueuedFields::new(descriptor, message.front(), delivery.count, step.now),
             length: 0,
             is_addressed: false,
+            is_delayed: false,
         };
         let next = Sequence::new(self.journal.last_sequence().saturating_add(1));
         self.redistribution
-            .note_arrival(queue, next, &wish, step.now);
+            .note_arrival(&sender, (queue, next), &wish, step.now);
         if let Some(member) = Member::of(descriptor) {
             self.redistribution.note_group_arrival(id, member);
         }

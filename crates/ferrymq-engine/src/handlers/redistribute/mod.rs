@@ -16,45 +16,18 @@ use ferrymq_types::{
 };
 
 use super::handler;
-use crate::api::{ConsumerFilter, Step};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
+use crate::api::{ConsumerFilter, State, Step};
 use crate::entry::{Entry, Key, row_of};
-use crate::events::Events;
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Plan, relocation_handler};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
 use crate::limits::MOVE_SCANS_PER_STEP;
-use crate::queues::Queues;
-use crate::redistribution::{Choice, Drain, Redistribution, Scan, Target, Wish, transit};
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
-use crate::transactions::Transactions;
+use crate::redistribution::{Choice, Scan, Target, View, Wish, transit};
 
 handler! {
     RedistributeHandler, redistribute_handler! in redistribute;
-    reads {
-        channels: Channels,
-    }
+    reads { channels }
     writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-        redistribution: Redistribution,
+        catalog, journal, bodies, queues, routes, connections, transactions, topics, jobs, dead_letters, events, requests, redistribution
     }
 }
 
@@ -97,6 +70,7 @@ fn wish_of<'a>(parcel: &Parcel, rows: &'a [MessageRow], now: Timestamp) -> Optio
         message: QueuedFields::new(&first.descriptor, &first.header, entry.backout_count, now),
         length: parcel.iter().map(|(_, e)| e.length).max().unwrap_or(0),
         is_addressed: has(Placement::Addressed),
+        is_delayed: entry.state == State::Delayed,
     })
 }
 
@@ -105,15 +79,17 @@ impl RedistributeHandler<'_> {
     pub(crate) fn redistribute(&mut self, step: &mut Step<'_>) -> Vec<ObjectId> {
         let mut released = Vec::new();
         if self.redistribution.is_review_due(step.now) {
-            let others = (
-                &*self.routes,
-                &*self.connections,
-                &*self.requests,
-                &*self.transactions,
-            );
-            let newest = Sequence::new(self.journal.last_sequence());
-            self.redistribution
-                .review(self.catalog, self.queues, others, newest, step);
+            let view = View {
+                catalog: self.catalog,
+                queues: self.queues,
+                routes: self.routes,
+                connections: self.connections,
+                requests: self.requests,
+                transactions: self.transactions,
+                newest: Sequence::new(self.journal.last_sequence()),
+                now: step.now,
+            };
+            self.redistribution.review(view, step);
             for id in self.redistribution.take_released_gets() {
                 self.requests.end_wait(id, step.now);
             }
@@ -210,15 +186,14 @@ impl RedistributeHandler<'_> {
             return;
         };
         let mut later = parcel.iter().zip(&rows).skip(1);
-        let sequences = parcel.iter().map(|(key, _)| key.sequence);
-        let drain = self.redistribution.drain_of(round.queue, sequences);
+        let drains = self.redistribution.drains(round.queue);
         let choice = loop {
-            let here = self.redistribution.claim_here(round.queue, &wish, drain);
+            let here = self.redistribution.claim_here(round.queue, &wish, drains);
             if here.is_some() {
                 round.scan.note_kept();
             }
             // A consumer may still claim a later message of the group.
-            let must_leave = here.is_none() && later.len() == 0 && drain == Drain::Moves;
+            let must_leave = here.is_none() && later.len() == 0 && drains;
             let choice =
                 self.redistribution
                     .choose(self.queues, queue.name(), &wish, here, must_leave);
@@ -248,6 +223,13 @@ impl RedistributeHandler<'_> {
         if self.redistribution.is_paused(round.queue) {
             return round.scan.pause();
         }
+        let mut keys = parcel.iter().map(|(key, _)| key);
+        if !keys.all(|key| {
+            self.redistribution
+                .may_leave(round.queue, key.sequence, target, step.now)
+        }) {
+            return;
+        }
         let way = self.queues.get(target.transmission_queue);
         let way = way.and_then(|way| way.definition()).cloned();
         let (Some(way), Some(queue)) = (way, self.queues.get(round.queue)) else {
@@ -268,17 +250,18 @@ impl RedistributeHandler<'_> {
             self.redistribution
                 .note_group_departure(round.queue, member);
         }
+        let plan = &mut round.plan;
         for ((key, _), row) in parcel.iter().zip(&rows) {
             let (from, to) = ((round.queue, key.sequence), (&name, &target.queue_manager));
-            relocation_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
+            relocation_handler!(self).plan_departure(step, from, row, (&way, false), to, plan);
             self.redistribution
                 .note_departure(round.queue, key.sequence);
             if let Some(queue) = self.queues.get(round.queue) {
-                self.redistribution.note_sent(queue, target, step.now);
+                let moved = Some(Sequence::new(self.journal.last_sequence()));
+                self.redistribution
+                    .note_sent(queue, target, moved, step.now);
             }
         }
-        let last = Sequence::new(self.journal.last_sequence());
-        self.redistribution.note_last_sent(&name, target, last);
     }
 
     /// Takes a parcel back from the transmission queue of a member that cannot be reached.

@@ -6,7 +6,7 @@ use super::{Parcel, RedistributeHandler, Round, wish_of};
 use crate::api::{ConsumerFilter, Step};
 use crate::handlers::moves::move_handler;
 use crate::queues::Woken;
-use crate::redistribution::{Claim, Drain, Scan, Split};
+use crate::redistribution::{Claim, Scan, Split};
 
 impl RedistributeHandler<'_> {
     /// Goes on with one scan for idle consumers.
@@ -63,9 +63,7 @@ impl RedistributeHandler<'_> {
             !(wish.is_addressed && filter.is_any()) && messages.any(|it| filter.matches(&it))
         };
         let queue = self.queues.get(round.queue);
-        let here = self
-            .redistribution
-            .claim_here(round.queue, &wish, Drain::Skips);
+        let here = self.redistribution.claim_here(round.queue, &wish, false);
         let may_go = only.is_none_or(selects)
             && !here.is_some_and(Claim::is_by_id)
             && queue.zip(parcel.first()).is_some_and(|(q, (key, entry))| {
@@ -75,15 +73,13 @@ impl RedistributeHandler<'_> {
         if !may_go || !self.has_bodies(step, round, parcel) {
             return;
         }
-        let (Some(queue), Some((first, _))) = (self.queues.get(round.queue), parcel.first()) else {
+        let Some(queue) = self.queues.get(round.queue) else {
             return;
         };
         let target = match only {
-            Some(only) => {
-                let message = (first.sequence, wish.message.descriptor().expires_at);
-                self.redistribution
-                    .choose_idle(self.queues, queue, only, message, step.now)
-            }
+            Some(only) => self
+                .redistribution
+                .choose_idle(self.queues, queue, only, now),
             None => self
                 .redistribution
                 .choose_in_turn(self.queues, queue, &wish),

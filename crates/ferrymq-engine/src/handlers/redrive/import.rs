@@ -26,10 +26,8 @@ impl RedriveHandler<'_> {
         who: &str,
     ) -> (Position, Reply) {
         if self.catalog.admission() != PutAdmission::All {
-            return (
-                Position::ZERO,
-                Reply::Imported(0, Some(ReasonCode::STORAGE_NOT_AVAILABLE)),
-            );
+            let refusal = Some(ReasonCode::STORAGE_NOT_AVAILABLE);
+            return (Position::ZERO, Reply::Imported(0, refusal));
         }
         let mut plan = Plan::default();
         let (mut imported, mut bytes) = (0_u64, 0_u64);
@@ -85,7 +83,7 @@ impl RedriveHandler<'_> {
         if let Some(record) = &mut message.descriptor.failure {
             // These belong to the place where the message was exported.
             (record.sent, record.removed, record.faulted) = (None, None, false);
-            record.set_intervention(Some(restored(step.now, None)));
+            record.intervention = Some(restored(step.now));
             self.catalog.complete_record_names(record);
         }
         plan.notes.push(Note {
@@ -124,15 +122,9 @@ impl RedriveHandler<'_> {
         } else if let Some(usage) = self.queues.usage_of_target(self.catalog, name) {
             usage
         } else {
-            let source = self
-                .catalog
-                .qmgr()
-                .fails_to(name)
-                .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-            let policy = self
-                .catalog
-                .qmgr()
-                .redelivery_for(source.as_str(), Usage::Normal);
+            let qmgr = self.catalog.qmgr();
+            let source = qmgr.fails_to(name).ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
+            let policy = qmgr.redelivery_for(source.as_str(), Usage::Normal);
             if policy.is_some_and(|policy| policy.expiry_queue == name.as_str()) {
                 Usage::Expiry
             } else {

@@ -27,8 +27,7 @@ impl RedriveHandler<'_> {
         last: Option<Sequence>,
     ) -> Answer {
         filter_of(&order.filter)?;
-        let from = self.catalog.local(&order.from);
-        from.map_err(|reason| Failure::of(reason, &order.from))?;
+        self.catalog.local_of(&order.from)?;
         if let Some(target) = order.to.as_ref().filter(|_| !order.canary.is_empty())
             && routing_handler!(self)
                 .destination(target, None)
@@ -60,11 +59,9 @@ impl RedriveHandler<'_> {
     /// Takes the next messages back that a job sent and nobody has got.
     fn undo_page(&mut self, step: &mut Step<'_>, id: u32) {
         let (messages, next) = self.jobs.next_to_undo(self.queues, id);
-        let apart = messages.into_iter().map(|(queue, sequence)| Apart {
-            queue,
-            sequence,
-            row: None,
-            why: Leaving::TakenBack(self.queues.entry(queue, sequence).and_then(|e| e.due)),
+        let apart = messages.into_iter().map(|(queue, sequence)| {
+            let due = self.queues.entry(queue, sequence).and_then(|it| it.due);
+            Apart::unread(queue, sequence, Leaving::TakenBack(due))
         });
         let apart = apart.collect();
         move_handler!(self).leave_apart(step, apart);

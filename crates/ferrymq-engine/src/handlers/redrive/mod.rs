@@ -19,42 +19,23 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    ConnectionId, Failure, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply, RequestId, State,
-    Step, intervention_of,
+    ConnectionId, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply, RequestId, State, Step,
+    intervention_of, is_removed,
 };
-use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::{Absence, DeadLetters, Origin, Surveyed, embedded_header, origin_of};
+use crate::dead_letters::{Absence, Origin, Surveyed, embedded_header, origin_of};
 use crate::entry::Entry;
-use crate::events::Events;
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Moving, Plan, relocation_handler, topic_of_origin};
-use crate::jobs::Jobs;
-use crate::journal::Journal;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
-use crate::queues::{HEADERLESS, QueueState, Queues, dump_item};
-use crate::requests::{Pending, PendingMove, Requests, RowsFor};
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::queues::{HEADERLESS, dump_item};
+use crate::requests::{Pending, PendingMove, RowsFor};
 use crate::work::{BTreeMap, BTreeSet};
 
 handler! {
     RedriveHandler, redrive_handler! in redrive;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-    }
+    writes { catalog, journal, bodies, queues, routes, connections, topics, jobs, dead_letters, events, requests }
 }
 
 impl Move {
@@ -108,27 +89,6 @@ impl Move {
             MoveTo::Edited(_) | MoveTo::Nowhere { .. } | MoveTo::Here => false,
         }
     }
-
-    /// Whether a message must be read whole: no store keeps its body before or after the move, or it may be published or reported.
-    fn needs_body(
-        &self,
-        (catalog, queues): (&Catalog, &Queues),
-        (queue, row): (ObjectId, &MessageRow),
-        entry: &Entry,
-        origin: &Origin,
-    ) -> bool {
-        let may_deliver = matches!(
-            self.to,
-            MoveTo::Origin | MoveTo::Queue(_) | MoveTo::Forward { .. }
-        );
-        self.takes_bytes() && (!entry.is_persistent() || self.may_demote(catalog, row, origin))
-            || may_deliver
-                && (topic_of_origin(catalog, row, origin).is_some()
-                    || matches!(
-                        queues.due_arrival_report(catalog, queue, &row.descriptor),
-                        RequestedReport::WithData | RequestedReport::WithFullData
-                    ))
-    }
 }
 
 impl MoveFilter {
@@ -141,12 +101,8 @@ impl MoveFilter {
         now: Timestamp,
     ) -> bool {
         let d = &row.descriptor;
-        let is_removed = d
-            .failure
-            .as_ref()
-            .is_some_and(|record| record.removed.is_some());
         let removed = intervention_of(d)
-            .filter(|_| is_removed)
+            .filter(|_| is_removed(d))
             .map(|done| done.time);
         let time = removed.or(origin.died).unwrap_or(entry.put_time);
         self.places.as_ref().is_none_or(|it| it.contains(&sequence))
@@ -176,12 +132,9 @@ impl RedriveHandler<'_> {
         mut request: Move,
         mut operation: Option<Box<Operation>>,
     ) {
-        let queue = match self.catalog.local(&request.from) {
+        let queue = match self.catalog.local_of(&request.from) {
             Ok(queue) => queue,
-            Err(reason) => {
-                let failure = Failure::of(reason, &request.from);
-                return step.reply(id, Position::ZERO, Err(failure));
-            }
+            Err(failure) => return step.answer(id, Err(failure)),
         };
         let Some(q) = self.queues.get(queue) else {
             return step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
@@ -265,7 +218,7 @@ impl RedriveHandler<'_> {
             let free = self
                 .queues
                 .entry(page.queue, *sequence)
-                .filter(|entry| is_free(entry.state));
+                .filter(|entry| entry.state.is_free());
             if let Some(entry) = free
                 && self.is_wanted_whole(step.now, &page, *sequence, &entry)
             {
@@ -289,6 +242,27 @@ impl RedriveHandler<'_> {
         self.requests.wait(id, Pending::Move(page));
     }
 
+    /// Whether a message must be read whole: no store keeps its body before or after the move, or it may be published or reported.
+    fn needs_body(&self, page: &PendingMove, row: &MessageRow, entry: &Entry) -> bool {
+        let (request, catalog) = (&page.request, &*self.catalog);
+        let may_deliver = matches!(
+            request.to,
+            MoveTo::Origin | MoveTo::Queue(_) | MoveTo::Forward { .. }
+        );
+        if !may_deliver && !request.takes_bytes() {
+            return false;
+        }
+        let origin = origin_of(catalog, row);
+        let report = (self.queues).due_arrival_report(catalog, page.queue, &row.descriptor);
+        let reports_data = matches!(
+            report,
+            RequestedReport::WithData | RequestedReport::WithFullData
+        );
+        request.takes_bytes()
+            && (!entry.is_persistent() || request.may_demote(catalog, row, &origin))
+            || may_deliver && (reports_data || topic_of_origin(catalog, row, &origin).is_some())
+    }
+
     fn is_wanted_whole(
         &self,
         now: Timestamp,
@@ -309,12 +283,8 @@ impl RedriveHandler<'_> {
             return false;
         }
         let (origin, _) = self.origin_and_cause(page.queue, sequence, row);
-        page.request.needs_body(
-            (self.catalog, self.queues),
-            (page.queue, row),
-            entry,
-            &origin,
-        ) && page.request.filter.fits(sequence, row, entry, &origin, now)
+        self.needs_body(page, row, entry)
+            && page.request.filter.fits(sequence, row, entry, &origin, now)
     }
 
     /// A message of a page was read whole, or could not be read: then it stays where it is, and was reported.
@@ -390,7 +360,7 @@ impl RedriveHandler<'_> {
     fn move_page(&mut self, step: &mut Step<'_>, id: RequestId, mut page: PendingMove) {
         let mut answer = MovedPage {
             last: page.last,
-            depth: self.queues.get(page.queue).map_or(0, QueueState::depth),
+            depth: self.queues.depth(page.queue),
             ..MovedPage::default()
         };
         let is_listing = page.request.is_listing(page.operation.as_deref());
@@ -411,24 +381,14 @@ impl RedriveHandler<'_> {
                 continue;
             }
             answer.examined = answer.examined.saturating_add(1);
-            let entry = self
-                .queues
-                .entry(page.queue, sequence)
-                .filter(|entry| is_examined(entry.state, is_listing));
+            let found = self.queues.entry(page.queue, sequence);
+            let entry = found.filter(|entry| is_examined(entry.state, is_listing));
             let (Some(entry), Some(mut row)) = (entry, page.rows.remove(&sequence)) else {
                 // Somebody has it in hand, or it cannot be read.
                 self.note_skipped(&page, sequence);
                 // With an id, only that message counts as locked, so that a caller can wait for it.
-                let id = self
-                    .queues
-                    .entry(page.queue, sequence)
-                    .map(|it| it.message_id);
-                if page
-                    .request
-                    .filter
-                    .message_id
-                    .is_none_or(|wanted| id == Some(wanted))
-                {
+                let wanted = page.request.filter.message_id;
+                if wanted.is_none() || wanted == found.map(|it| it.message_id) {
                     answer.skipped = answer.skipped.saturating_add(1);
                 }
                 continue;
@@ -445,14 +405,7 @@ impl RedriveHandler<'_> {
             if !is_selected || self.is_unpreviewed(&page, &plan.operation, sequence, &mut answer) {
                 continue;
             }
-            if message.is_none()
-                && page.request.needs_body(
-                    (self.catalog, self.queues),
-                    (page.queue, &row),
-                    &entry,
-                    &origin,
-                )
-            {
+            if message.is_none() && self.needs_body(&page, &row, &entry) {
                 // It was not meant when the page was read, and is now: its time or its count is another.
                 answer.skipped = answer.skipped.saturating_add(1);
                 continue;
@@ -576,18 +529,5 @@ fn split_header(row: &mut MessageRow, message: Option<&Message>) {
 
 /// A listing changes nothing, so it also shows locked messages, once their puts are committed.
 fn is_examined(state: State, is_listing: bool) -> bool {
-    is_free(state) || is_listing && state.is_held() && state != State::Uncommitted
-}
-
-/// Whether nobody has a message in hand.
-const fn is_free(state: State) -> bool {
-    match state {
-        State::Available | State::Delayed | State::Poison => true,
-        State::Uncommitted
-        | State::Locked
-        | State::Fetching
-        | State::Channel
-        | State::Damaged
-        | State::Browsed => false,
-    }
+    state.is_free() || is_listing && state.is_held() && state != State::Uncommitted
 }

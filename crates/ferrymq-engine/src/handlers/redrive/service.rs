@@ -3,8 +3,8 @@
 use ferrymq_types::{AccountReason, MessageRow, ObjectId, Sequence};
 
 use super::RedriveHandler;
-use crate::api::Step;
-use crate::dead_letters::{Act, by_rule, is_open_to_rules, origin_of};
+use crate::api::{Step, is_removed};
+use crate::dead_letters::{Act, by_rule, is_open_to_rules};
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Apart, Plan, relocation_handler};
 use crate::queues::Leaving;
@@ -13,25 +13,15 @@ use crate::requests::RowsFor;
 impl RedriveHandler<'_> {
     /// Does what is due: judges dead messages, and deals with those whose time has come; a bounded number at once.
     pub(crate) fn attend(&mut self, step: &mut Step<'_>) {
-        self.judge_new(step);
-        self.judge_next(step);
-        let due = self.dead_letters.take_due(self.queues, step.now);
-        let apart = Apart::all(due, &Leaving::Attended);
-        move_handler!(self).leave_apart(step, apart);
-    }
-
-    /// Judges messages that came a moment ago.
-    fn judge_new(&mut self, step: &mut Step<'_>) {
         for (queue, sequences) in self.dead_letters.take_new() {
             self.judge_all(step, queue, sequences, true);
         }
-    }
-
-    /// Judges the next messages of the queues that are gone through.
-    fn judge_next(&mut self, step: &mut Step<'_>) {
         if let Some((queue, sequences)) = self.dead_letters.next_rescan(self.queues) {
             self.judge_all(step, queue, sequences, false);
         }
+        let due = self.dead_letters.take_due(self.queues, step.now);
+        let apart = |(queue, sequence)| Apart::unread(queue, sequence, Leaving::Attended);
+        move_handler!(self).leave_apart(step, due.into_iter().map(apart).collect());
     }
 
     /// Judges messages whose rows are at hand, and has the others read.
@@ -71,50 +61,28 @@ impl RedriveHandler<'_> {
             let Some(entry) = self.queues.entry(queue, sequence) else {
                 continue;
             };
-            let is_noted = self
-                .queues
-                .get(queue)
-                .is_some_and(|q| q.attention(sequence).is_some());
+            let is_noted = self.queues.attention(queue, sequence).is_some();
             if !is_open_to_rules(&entry) || is_new && is_noted {
                 continue;
             }
-            let origin = origin_of(self.catalog, &row);
-            let verdict = self.dead_letters.judge(
-                self.catalog,
-                self.queues,
-                queue,
-                (&row, &entry),
-                &origin,
-                step.now,
-            );
-            let is_removed = row
-                .descriptor
-                .failure
-                .as_ref()
-                .is_some_and(|record| record.removed.is_some());
-            if is_new && !is_removed && !verdict.restored {
+            let verdict = relocation_handler!(self).judge(queue, &row, &entry, step.now);
+            let (place, origin) = ((queue, sequence), &verdict.origin);
+            if is_new && !is_removed(&row.descriptor) && !verdict.restored {
                 self.dead_letters.report_observers(
                     self.catalog,
                     self.queues,
                     step,
                     queue,
                     (&row, &entry),
-                    &origin,
+                    origin,
                 );
             }
-            let waits = match (verdict.act, &verdict.rule) {
-                (Some((due, Act::Cycle)), Some(rule)) if due > step.now && is_new => Some(rule),
-                (Some(_) | None, Some(_) | None) => None,
-            };
-            if let Some(rule) = waits {
-                let who = by_rule(rule);
-                relocation_handler!(self).plan_stay(
-                    (queue, sequence),
-                    &origin,
-                    AccountReason::Waiting,
-                    who,
-                    &mut plan,
-                );
+            if let (Some((due, Act::Cycle)), Some(rule)) = (verdict.act, &verdict.rule)
+                && due > step.now
+                && is_new
+            {
+                let (reason, who) = (AccountReason::Waiting, by_rule(rule));
+                relocation_handler!(self).plan_stay(place, origin, reason, &who, &mut plan);
             }
             self.dead_letters
                 .note(self.queues, queue, sequence, verdict.attention(0));

@@ -32,13 +32,8 @@ impl RelocationHandler<'_> {
         let arrival = match &mut replacement {
             Replacement::Put(Report::To { queue, message }) => {
                 let arrived = (&mut message.descriptor, &message.header, &message.body);
-                self.arrival_report(
-                    step,
-                    (moving.queue, &moving.row),
-                    (*queue, order.dry_run),
-                    arrived,
-                    plan,
-                )?
+                let from = (moving.queue, &*moving.row);
+                self.arrival_report(step, from, (*queue, order.dry_run), arrived, plan)?
             }
             Replacement::Put(_) | Replacement::Publication(_) => None,
         };

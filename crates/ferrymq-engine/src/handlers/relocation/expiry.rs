@@ -37,12 +37,9 @@ impl RelocationHandler<'_> {
         let redelivery = self.queues.policy_for(self.catalog, queue, to);
         let dead_letter_queue = &self.catalog.qmgr().attributes.dead_letter_queue_name;
         // It was held instead of being reported, so it waits for a queue that takes it.
-        let held = self
-            .queues
-            .get(queue)
-            .and_then(|q| q.poison().get(&sequence));
+        let held = self.queues.held(queue, sequence);
         let is_unreported = entry.reports_expiry
-            && held.is_some_and(|it| it.failed().reason == ReasonCode::EXPIRED_AFTER_FAILURE);
+            && held.is_some_and(|it| it.reason == ReasonCode::EXPIRED_AFTER_FAILURE);
         let has_failed = self.queues.expires_as_failed(self.catalog, queue, entry)
             || is_unreported
             || (failed_before_moving && (redelivery.is_some() || dead_letter_queue.is_some()));
@@ -100,10 +97,8 @@ impl RelocationHandler<'_> {
         let failed = Failed::expired(EXPIRED);
         match redelivery {
             Some(r) if r.expiry_action == ExpiryAction::ExpiryQueue => {
-                let (row, to) = match addressed {
-                    Some((row, to)) => (row, Some(to)),
-                    None => (row, None),
-                };
+                let (addressed, to) = addressed.unzip();
+                let row = addressed.unwrap_or(row);
                 let place = (queue, sequence);
                 if !self.prepare_storing(place, &row, &failed, plan) {
                     return;

@@ -86,13 +86,7 @@ impl RelocationHandler<'_> {
         plan: &mut Plan,
     ) -> Result<LocalQueue, ReasonCode> {
         let name = QueueName::new(name).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let is_dead_letter_queue = self
-            .catalog
-            .qmgr()
-            .attributes
-            .dead_letter_queue_name
-            .as_ref()
-            == Some(&name);
+        let is_dead_letter_queue = self.catalog.dead_letter_queue() == Some(&name);
         let qmgr = self.catalog.qmgr();
         let local = match qmgr.former_target(&name).or_else(|| qmgr.queues.get(&name)) {
             Some(found) if found.base().name == name && name.collides_with(&found.base().name) => {
@@ -179,7 +173,7 @@ impl RelocationHandler<'_> {
         step: &mut Step<'_>,
         queue: ObjectId,
         sequence: Sequence,
-        mut row: Box<MessageRow>,
+        row: Box<MessageRow>,
         failed: Failed,
         plan: &mut Plan,
     ) -> bool {
@@ -204,16 +198,9 @@ impl RelocationHandler<'_> {
             });
             return false;
         }
-        let to = match self
-            .queues
-            .as_addressed(self.catalog, queue, &row, step.now)
-        {
-            Some((addressed, to)) => {
-                row = addressed;
-                Some(to)
-            }
-            None => None,
-        };
+        let addressed = (self.queues).as_addressed(self.catalog, queue, &row, step.now);
+        let (addressed, to) = addressed.unzip();
+        let mut row = addressed.unwrap_or(row);
         let length = u64::from(length_of(&row));
         let who = self.catalog.myself();
         let place = (queue, sequence);
@@ -252,10 +239,7 @@ impl RelocationHandler<'_> {
             None => BACKOUT_THRESHOLD_REACHED,
         };
         let redelivery = self.queues.policy_for(self.catalog, queue, to.as_ref());
-        let non_persistent = match moved.descriptor.persistence {
-            Persistence::NonPersistent => true,
-            Persistence::Persistent => false,
-        };
+        let non_persistent = moved.descriptor.persistence == Persistence::NonPersistent;
         let is_kept = redelivery
             .as_ref()
             .is_none_or(|r| r.dead_letter_non_persistent);
@@ -314,13 +298,7 @@ impl RelocationHandler<'_> {
                 true
             }
             Err(reason) => {
-                if self
-                    .catalog
-                    .qmgr()
-                    .attributes
-                    .dead_letter_queue_name
-                    .is_some()
-                {
+                if self.catalog.dead_letter_queue().is_some() {
                     self.dead_letters.note_refusal(self.queues, queue, sequence);
                 }
                 let Some(target) = self.fallback_queue(step, place, length, plan) else {
@@ -391,6 +369,6 @@ impl RelocationHandler<'_> {
         } else {
             AccountReason::Discarded(reason)
         };
-        self.plan_removal(queue, sequence, reason, who, plan);
+        self.plan_removal((queue, sequence), reason, &who, plan);
     }
 }

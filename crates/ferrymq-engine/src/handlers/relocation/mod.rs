@@ -4,6 +4,7 @@ mod arrival_report;
 mod edit;
 mod expiry;
 mod failures;
+mod migrate;
 mod persistence;
 mod redistribution;
 mod redrive;
@@ -25,19 +26,15 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Operation, State, Step};
-use crate::bodies::{Bodies, is_same_body};
-use crate::catalog::Catalog;
-use crate::dead_letters::{Absence, DeadLetters};
-use crate::entry::{Entry, entry_of, length_of, new_entry, row_of, usual_body};
+use crate::bodies::is_same_body;
+use crate::dead_letters::Absence;
+use crate::entry::{Entry, entry_of, length_of, new_entry, usual_body};
 use crate::handlers::messages::{Removed, message_handler};
 use crate::handlers::routing::Report;
-use crate::jobs::{Fate, Jobs};
-use crate::journal::{Detail, Journal, Note};
+use crate::jobs::Fate;
+use crate::journal::{Detail, Note};
 use crate::limits::{HELD_REPORTED_MAX, POISON_RETRY_INTERVAL};
-use crate::queues::{Failed, Known, Leaving, QueueState, Queues};
-use crate::requests::Requests;
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::queues::{Failed, Known, Leaving, QueueState};
 use crate::work::BTreeMap;
 
 pub(crate) use expiry::Expiry;
@@ -49,17 +46,7 @@ pub(crate) use undo::restored;
 handler! {
     RelocationHandler, relocation_handler! in relocation;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        requests: Requests,
-    }
+    writes { catalog, journal, bodies, queues, routes, topics, jobs, dead_letters, requests }
 }
 
 /// Moves that become one write set.
@@ -151,15 +138,14 @@ pub(crate) struct Apart {
 }
 
 impl Apart {
-    /// Messages that leave for the same reason, and whose rows are not at hand.
-    pub(crate) fn all(messages: Vec<(ObjectId, Sequence)>, why: &Leaving) -> Vec<Self> {
-        let apart = |(queue, sequence)| Self {
+    /// A message whose row is not at hand.
+    pub(crate) const fn unread(queue: ObjectId, sequence: Sequence, why: Leaving) -> Self {
+        Self {
             queue,
             sequence,
             row: None,
-            why: why.clone(),
-        };
-        messages.into_iter().map(apart).collect()
+            why,
+        }
     }
 }
 
@@ -269,31 +255,24 @@ impl RelocationHandler<'_> {
         );
         entry.is_demoted = old.is_sent_persistent() && !persistent;
         self.queues.add_key(to, new_sequence, &new_row.descriptor);
-        let operation = plan.operation.id;
-        let detail = if is_dead {
+        let mut detail = if is_dead {
             Detail::of_dead_letter(persistence)
         } else {
             Detail::default()
         };
+        detail.operation = plan.operation.id;
         // The log outlives non-persistent dead letters, unless the journal is full.
         let is_logged = (is_dead || was_dead) && self.catalog.puts_allowed();
+        let death = (new_row.descriptor.failure.as_ref()).and_then(|it| it.current.as_ref());
         plan.notes.push(Note {
             message_id: entry.message_id,
             from: from_name,
             to: Some(target.base.name.to_string()),
             reason: moved.reason,
             who: moved.who,
-            cause_hash: new_row
-                .descriptor
-                .failure
-                .as_ref()
-                .and_then(|failure| failure.current.as_ref())
-                .map_or(0, |death| death.cause_hash),
+            cause_hash: death.map_or(0, |death| death.cause_hash),
             durable: was_persistent || persistent || is_logged,
-            detail: Detail {
-                operation,
-                ..detail
-            },
+            detail,
         });
         if persistent {
             self.queues.changes_of_put(
@@ -343,12 +322,8 @@ impl RelocationHandler<'_> {
             Some(Report::To { queue, message }) => {
                 let sequence = self.journal.next_sequence();
                 let entry = new_entry(&message, sequence, State::Available);
-                if entry.is_persistent() {
-                    let row = row_of(&message, entry.body);
-                    let body = Some(message.body.clone());
-                    self.queues
-                        .changes_of_put(queue, sequence, row, body, &mut plan.changes);
-                }
+                self.queues
+                    .store(queue, sequence, &entry, &message, &mut plan.changes);
                 plan.reports
                     .push((queue, sequence, entry, Arc::from(message)));
             }
@@ -360,19 +335,13 @@ impl RelocationHandler<'_> {
     /// Plans that a message goes for good.
     fn plan_removal(
         &mut self,
-        queue: ObjectId,
-        sequence: Sequence,
+        (queue, sequence): (ObjectId, Sequence),
         reason: AccountReason,
-        who: String,
+        who: &str,
         plan: &mut Plan,
     ) {
-        let Some(name) = self.queues.get(queue).map(|q| q.name().clone()) else {
-            return;
-        };
-        self.jobs.left(queue, sequence, Fate::Gone);
-        let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
-        let Some(Removed { entry, message }) = message_handler!(self).take_off(queue, sequence)
-        else {
+        let removed = message_handler!(self).remove_logged(queue, sequence, reason, who);
+        let Some((Removed { entry, message }, mut note)) = removed else {
             return;
         };
         if let Some(message) = plan.message.clone().or(message)
@@ -382,16 +351,8 @@ impl RelocationHandler<'_> {
         }
         self.bodies
             .changes_of_removal(queue, sequence, &entry, &mut plan.changes);
-        plan.notes.push(Note {
-            message_id: entry.message_id,
-            from: name,
-            to: None,
-            reason,
-            who,
-            cause_hash: 0,
-            durable: entry.is_persistent() || is_logged,
-            detail: Detail::removal(plan.operation.id),
-        });
+        note.detail.operation = plan.operation.id;
+        plan.notes.push(note);
         plan.touched.push(queue);
     }
 
@@ -440,7 +401,7 @@ impl RelocationHandler<'_> {
             .retry_poison_at(step.now.saturating_add(POISON_RETRY_INTERVAL));
         self.dead_letters.supervise(self.queues, queue);
         let who = self.catalog.myself();
-        let (cause_hash, rejection) = (failed.cause_hash(), failed.rejection(true));
+        let (cause_hash, rejection) = (failed.cause_hash, failed.rejection(true));
         let Some((q, entry, before)) = self.queues.hold(queue, sequence, failed) else {
             return;
         };
@@ -456,14 +417,11 @@ impl RelocationHandler<'_> {
             return;
         }
         if entry.is_persistent() {
-            plan.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery: DeliveryCount {
-                    rejection: Some(rejection),
-                    ..DeliveryCount::of(entry.backout_count)
-                },
-            });
+            let delivery = DeliveryCount {
+                rejection: Some(rejection),
+                ..DeliveryCount::of(entry.backout_count)
+            };
+            plan.changes.push(delivery.change(queue, sequence));
         }
         plan.notes.push(Note {
             message_id: entry.message_id,

@@ -66,12 +66,8 @@ impl RelocationHandler<'_> {
             return true;
         }
         if !plan.is_alone {
-            plan.apart.push(Apart {
-                queue,
-                sequence,
-                row: None,
-                why: failed.clone().leaving(),
-            });
+            plan.apart
+                .push(Apart::unread(queue, sequence, failed.clone().leaving()));
             return false;
         }
         if !self.catalog.puts_allowed() {

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
-    AccountReason, Change, DeliveryCount, MessageDescriptor, MessageRow, ObjectId, Placement,
-    Priority, QueueManagerName, QueueName, Sequence, Timestamp,
+    AccountReason, DeliveryCount, MessageDescriptor, MessageRow, ObjectId, Placement, Priority,
+    QueueManagerName, QueueName, Sequence, Timestamp,
 };
 
 use super::{Moved, Plan, RelocationHandler};
@@ -17,42 +17,24 @@ use crate::redistribution::transit;
 use crate::topics::is_managed;
 
 impl RelocationHandler<'_> {
-    /// Plans that a message goes to the transmission queue of another member. `row` has the properties with which it travels.
+    /// Plans that a message goes to the transmission queue `way` of another member. `row` has the properties with which it travels.
+    /// With `in_order`, no later message of its queue may pass it, whatever their priorities.
     pub(crate) fn plan_departure(
         &mut self,
         step: &Step<'_>,
         from: (ObjectId, Sequence),
         row: &MessageRow,
+        (way, in_order): (&LocalQueue, bool),
         to: (&QueueName, &QueueManagerName),
-        transmission_queue: &LocalQueue,
-        plan: &mut Plan,
-    ) {
-        let moved = self.in_transit(step, from.0, row, to);
-        self.plan_unlogged(from, row, (transmission_queue, None), moved, plan);
-        self.queues.watch(self.catalog, from.0, Watched::Left);
-    }
-
-    /// As [`Self::plan_departure`], for a message that no later one of its queue may pass, whatever their priorities.
-    pub(crate) fn plan_forward(
-        &mut self,
-        step: &Step<'_>,
-        from: (ObjectId, Sequence),
-        row: &MessageRow,
-        to: (&QueueName, &QueueManagerName),
-        transmission_queue: &LocalQueue,
         plan: &mut Plan,
     ) {
         let (mut descriptor, header) = self.in_transit(step, from.0, row, to);
-        descriptor.priority = Priority::MAX;
-        descriptor.leave_group();
-        descriptor.message_flags = 0;
-        self.plan_unlogged(
-            from,
-            row,
-            (transmission_queue, None),
-            (descriptor, header),
-            plan,
-        );
+        if in_order {
+            descriptor.priority = Priority::MAX;
+            descriptor.leave_group();
+            descriptor.message_flags = 0;
+        }
+        self.plan_unlogged(from, row, (way, None), (descriptor, header), plan);
         self.queues.watch(self.catalog, from.0, Watched::Left);
     }
 
@@ -128,28 +110,10 @@ impl RelocationHandler<'_> {
         descriptor.put_time = row.descriptor.put_time;
         let me = &self.catalog.qmgr().attributes.name;
         descriptor.put_queue_manager.take_if(|name| name == me);
-        self.plan_unlogged(
-            (from, sequence),
-            row,
-            (&target, position),
-            (descriptor, header),
-            plan,
-        );
-
-        let (&(queue, sequence), due) = (plan.arrived.last()?, delivery.due);
-        let entry = self.queues.restore_attempts(
-            self.catalog,
-            (queue, sequence),
-            delivery.count,
-            pardons,
-        )?;
-        if entry.is_persistent() && (delivery.count > 0 || due.is_some()) {
-            plan.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            });
-        }
+        let moved = (descriptor, header);
+        self.plan_unlogged((from, sequence), row, (&target, position), moved, plan);
+        let due = delivery.due;
+        let (queue, sequence) = self.keep_attempts(delivery, pardons, plan)?;
         Some((queue, sequence, due))
     }
 
@@ -162,26 +126,28 @@ impl RelocationHandler<'_> {
         plan: &mut Plan,
     ) -> Option<Sequence> {
         let pardons = self.queues.get(from.0)?.suspects().pardons(from.1);
-        self.plan_unlogged(
-            from,
-            row,
-            (heir, None),
-            (row.descriptor.clone(), row.header.clone()),
-            plan,
-        );
-        let &(queue, sequence) = plan.arrived.last()?;
+        let moved = (row.descriptor.clone(), row.header.clone());
+        self.plan_unlogged(from, row, (heir, None), moved, plan);
         let mut delivery = DeliveryCount::of(entry.backout_count);
         delivery.due = entry.due;
-        self.queues
-            .restore_attempts(self.catalog, (queue, sequence), delivery.count, pardons)?;
-        if entry.is_persistent() && (delivery.count > 0 || entry.due.is_some()) {
-            plan.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            });
+        Some(self.keep_attempts(delivery, pardons, plan)?.1)
+    }
+
+    /// Gives the plan's last arrival the delivery state that it had before, and returns its place.
+    fn keep_attempts(
+        &mut self,
+        delivery: DeliveryCount,
+        pardons: Option<u8>,
+        plan: &mut Plan,
+    ) -> Option<(ObjectId, Sequence)> {
+        let place @ (queue, sequence) = *plan.arrived.last()?;
+        let entry = self
+            .queues
+            .restore_attempts(self.catalog, place, delivery.count, pardons)?;
+        if entry.is_persistent() && (delivery.count > 0 || delivery.due.is_some()) {
+            plan.changes.push(delivery.change(queue, sequence));
         }
-        Some(sequence)
+        Some(place)
     }
 
     /// Like a transmission, a move between members has no entry in the message log.

@@ -8,16 +8,16 @@ use bytes::Bytes;
 use ferrymq_deadletter::cause_hash;
 use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{
-    AccountReason, Change, Death, DeliveryCount, FailureRecord, Intervention, Message,
-    MessageDescriptor, MessageRow, MoveExpiry, ObjectId, Persistence, QueueManagerName, QueueName,
-    ReasonCode, Removal, Sequence, Timestamp,
+    AccountReason, Death, DeliveryCount, FailureRecord, Intervention, Message, MessageDescriptor,
+    MessageRow, MoveExpiry, ObjectId, Persistence, QueueManagerName, QueueName, ReasonCode,
+    Removal, Sequence, Timestamp,
 };
 
 use super::{Moved, Plan, RelocationHandler};
 use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
     Origin, check_retry, check_subscriber, dead_letter_header, failed_on_foreign_route,
-    is_route_ambiguous, with_header, without_header,
+    is_route_ambiguous, origin_of, with_header, without_header,
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
@@ -59,9 +59,29 @@ pub(crate) struct Order<'a> {
     pub(crate) header: bool,
     /// Nothing is moved.
     pub(crate) dry_run: bool,
+    /// For an undo: the position that the message had on the target.
+    pub(super) position: Option<Sequence>,
+}
+
+impl<'a> Order<'a> {
+    pub(super) const fn new(who: &'a str, reason: AccountReason, way: Way) -> Self {
+        Self {
+            who,
+            reason,
+            way,
+            expiry: MoveExpiry::Remaining,
+            header: false,
+            dry_run: false,
+            position: None,
+        }
+    }
 }
 
 impl Moving {
+    pub(super) const fn place(&self) -> (ObjectId, Sequence) {
+        (self.queue, self.sequence)
+    }
+
     /// Lets channels carry the record of a retry to the queue manager where it failed, which continues its counts and finds the
     /// subscription by name. They drop the record of every other live message.
     pub(super) fn mark_return(&self, retry: &mut MessageDescriptor) {
@@ -72,13 +92,34 @@ impl Moving {
             && let Some(record) = &mut retry.failure
         {
             record.forbid_return();
-            let done = record.intervention.get_or_insert_default();
-            done.subscriber.clone_from(&self.origin.subscriber);
+            record
+                .details
+                .subscriber
+                .clone_from(&self.origin.subscriber);
         }
     }
 }
 
 impl RelocationHandler<'_> {
+    /// `None` if the message has left its queue.
+    pub(super) fn moving(
+        &self,
+        (queue, sequence): (ObjectId, Sequence),
+        row: Box<MessageRow>,
+        message: Option<Arc<Message>>,
+    ) -> Option<Moving> {
+        let q = self.queues.get(queue)?;
+        Some(Moving {
+            queue,
+            from: q.name().clone(),
+            sequence,
+            origin: origin_of(self.catalog, &row),
+            row,
+            entry: q.entry(sequence)?,
+            message,
+        })
+    }
+
     /// Plans the move of one message that an operator asks for; says why it cannot be moved.
     pub(crate) fn plan_operator_move(
         &mut self,
@@ -88,19 +129,14 @@ impl RelocationHandler<'_> {
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
         let anew = !request.keeps_cycles;
-        let order = Order {
-            who: &request.who,
-            reason: match request.job {
-                Some(_) => AccountReason::Retried,
-                None => AccountReason::Moved,
-            },
-            way: match request.job {
-                Some(job) => Way::Job { job, anew },
-                None => Way::Operator { anew },
-            },
+        let (reason, way) = match request.job {
+            Some(job) => (AccountReason::Retried, Way::Job { job, anew }),
+            None => (AccountReason::Moved, Way::Operator { anew }),
+        };
+        let mut order = Order {
             expiry: request.expiry,
-            header: false,
             dry_run: request.dry_run,
+            ..Order::new(&request.who, reason, way)
         };
         match &request.to {
             MoveTo::Here => Ok(()),
@@ -109,10 +145,7 @@ impl RelocationHandler<'_> {
             }
             MoveTo::Back => self.plan_restore(step, moving, &order, plan),
             MoveTo::Nowhere { undo } => {
-                let order = Order {
-                    reason: AccountReason::Removed,
-                    ..order
-                };
+                order.reason = AccountReason::Removed;
                 self.plan_kill(step, moving, *undo, &order, plan)
             }
             MoveTo::Edited(edited) => self.plan_edited(step, moving, edited, &order, plan),
@@ -125,10 +158,7 @@ impl RelocationHandler<'_> {
                 queue_manager,
                 header,
             } => {
-                let order = Order {
-                    header: *header,
-                    ..order
-                };
+                order.header = *header;
                 if moving.origin.queue.as_ref() == Some(queue) {
                     self.check_return(&moving, plan)?;
                     let named = queue_manager.as_ref().map(QueueManagerName::as_str);
@@ -262,19 +292,10 @@ impl RelocationHandler<'_> {
                 rejection: self.dead_letters.stored_cause(sequence),
                 ..DeliveryCount::of(moving.entry.backout_count)
             };
-            plan.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            });
+            plan.changes.push(delivery.change(queue, sequence));
         }
-        self.plan_stay(
-            (queue, sequence),
-            &moving.origin,
-            AccountReason::Retried,
-            order.who.to_owned(),
-            plan,
-        );
+        let reason = AccountReason::Retried;
+        self.plan_stay(moving.place(), &moving.origin, reason, order.who, plan);
         plan.made_due.push((queue, sequence));
     }
 
@@ -286,10 +307,7 @@ impl RelocationHandler<'_> {
         plan: &mut Plan,
     ) -> Result<Destination, ReasonCode> {
         let destination = routing_handler!(self).destination(name, queue_manager);
-        let remote = destination
-            .as_ref()
-            .ok()
-            .and_then(|found| found.remote.as_ref());
+        let remote = destination.iter().find_map(|found| found.remote.as_ref());
         let remote = remote
             .map(|(queue, there)| (queue, there))
             .or(queue_manager.map(|there| (name, there)));
@@ -311,7 +329,7 @@ impl RelocationHandler<'_> {
         target: &LocalQueue,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let depth = self.queues.get(target.base.id).map_or(0, |q| q.depth());
+        let depth = self.queues.depth(target.base.id);
         plan.operation.reserve(
             target.base.id,
             u64::from(target.max_depth).saturating_sub(depth),
@@ -376,20 +394,13 @@ impl RelocationHandler<'_> {
         if let Some(id) = plan.operation.id {
             let mut done = Intervention::new(step.now, Some(id));
             done.moved = Some(self.before_move(&moving, 0));
-            message
-                .0
-                .failure
-                .get_or_insert_default()
-                .set_intervention(Some(Box::new(done)));
+            message.0.failure.get_or_insert_default().intervention = Some(Box::new(done));
         }
         let report = if is_dead || order.header {
             None
         } else {
-            let arrived = (
-                &mut message.0,
-                &message.1,
-                &moving.body().unwrap_or_default(),
-            );
+            let body = moving.body().unwrap_or_default();
+            let arrived = (&mut message.0, &message.1, &body);
             let from = (moving.queue, &*moving.row);
             self.arrival_report(step, from, (target.base.id, order.dry_run), arrived, plan)?
         };
@@ -408,18 +419,6 @@ impl RelocationHandler<'_> {
         &mut self,
         moving: Moving,
         target: &LocalQueue,
-        message: (MessageDescriptor, Bytes),
-        order: &Order<'_>,
-        plan: &mut Plan,
-    ) -> Result<(), ReasonCode> {
-        self.plan_order_to(moving, (target, None), message, order, plan)
-    }
-
-    /// As [`RelocationHandler::plan_order`]. An undo gives the `position` that the message had on the target.
-    pub(super) fn plan_order_to(
-        &mut self,
-        moving: Moving,
-        (target, position): (&LocalQueue, Option<Sequence>),
         (descriptor, header): (MessageDescriptor, Bytes),
         order: &Order<'_>,
         plan: &mut Plan,
@@ -464,7 +463,7 @@ impl RelocationHandler<'_> {
             who: order.who.to_owned(),
         };
         let from = (moving.queue, moving.sequence);
-        self.plan_move_to(from, &moving.row, (target, position), moved, plan);
+        self.plan_move_to(from, &moving.row, (target, order.position), moved, plan);
         if is_faulted {
             plan.faulted.extend(plan.arrived.pop());
         }
@@ -497,10 +496,8 @@ impl RelocationHandler<'_> {
         let from = moving.from.clone();
         let is_kept = !undo.is_zero() && from.as_str() != REMOVED_QUEUE;
         // A dry run does not create the queue, which would accept everything. On a full disk it cannot be created.
-        let exists = || {
-            QueueName::new(REMOVED_QUEUE)
-                .is_ok_and(|name| self.catalog.qmgr().queues.contains_key(&name))
-        };
+        let queues = &self.catalog.qmgr().queues;
+        let exists = || QueueName::new(REMOVED_QUEUE).is_ok_and(|it| queues.contains_key(&it));
         if order.dry_run && !(is_kept && exists()) {
             if is_kept && !self.catalog.puts_allowed() {
                 return Err(ReasonCode::STORAGE_MEDIUM_FULL);
@@ -508,8 +505,7 @@ impl RelocationHandler<'_> {
             return Ok(());
         }
         if !is_kept {
-            let (reason, who) = (AccountReason::Cleared, order.who.to_owned());
-            self.plan_removal(moving.queue, moving.sequence, reason, who, plan);
+            self.plan_removal(moving.place(), AccountReason::Cleared, order.who, plan);
             return Ok(());
         }
         let target = self.off_queue(step, REMOVED_QUEUE, Usage::Poison, plan)?;
@@ -517,11 +513,7 @@ impl RelocationHandler<'_> {
         let header = moving.row.header.clone();
         let mut record = descriptor.failure.take().unwrap_or_default();
         if record.current.is_none() && dead_letter_header(&moving.row).is_none() {
-            record.die(
-                self.death_by_order(step.now, &moving, order.who),
-                moving.entry.backout_count,
-            );
-            self.queues.note_subscriber(moving.queue, &mut record);
+            self.die_by_order(step.now, &moving, order.who, &mut record);
         }
         record.removed = Some(Box::new(Removal {
             from,
@@ -531,7 +523,7 @@ impl RelocationHandler<'_> {
         let mut done = Intervention::new(step.now, plan.operation.id);
         done.replaced = replaced;
         done.moved = Some(self.before_move(&moving, 0));
-        record.set_intervention(Some(Box::new(done)));
+        record.intervention = Some(Box::new(done));
         descriptor.failure = Some(record);
         self.plan_order(moving, &target, (descriptor, header), order, plan)
     }
@@ -561,11 +553,10 @@ impl RelocationHandler<'_> {
         let mut record = descriptor.failure.take().unwrap_or_default();
         // These describe it on the queue that it leaves.
         (record.removed, record.faulted) = (None, false);
-        record.set_intervention(None);
+        record.intervention = None;
         let mut failed = moving.entry.backout_count;
         if record.current.is_none() && !has_header {
-            record.die(self.death_by_order(now, moving, order.who), failed);
-            self.queues.note_subscriber(moving.queue, &mut record);
+            self.die_by_order(now, moving, order.who, &mut record);
             failed = 0;
         }
         match order.way {
@@ -585,13 +576,8 @@ impl RelocationHandler<'_> {
         let Some(death) = death else {
             return (descriptor, header);
         };
-        let dead_letter_queue = self
-            .catalog
-            .qmgr()
-            .attributes
-            .dead_letter_queue_name
-            .as_ref();
-        let wants_header = order.header || dead_letter_queue == Some(&target.base.name);
+        let wants_header =
+            order.header || self.catalog.dead_letter_queue() == Some(&target.base.name);
         if has_header && !wants_header {
             header = without_header(&mut descriptor, header);
         } else if !has_header && wants_header {
@@ -600,9 +586,9 @@ impl RelocationHandler<'_> {
         (descriptor, header)
     }
 
-    fn death_by_order(&self, now: Timestamp, moving: &Moving, who: &str) -> Death {
+    fn die_by_order(&self, now: Timestamp, moving: &Moving, who: &str, record: &mut FailureRecord) {
         let cause = "moved by an operator";
-        Death {
+        let death = Death {
             reason: ReasonCode::MOVED_BY_OPERATOR,
             cause: cause.to_owned(),
             cause_hash: cause_hash(cause),
@@ -613,7 +599,9 @@ impl RelocationHandler<'_> {
             last_consumer: String::new(),
             time: now,
             by: who.to_owned(),
-        }
+        };
+        record.die(death, moving.entry.backout_count);
+        self.queues.note_subscriber(moving.queue, record);
     }
 
     /// A message as it was put, at the beginning of a new cycle.

@@ -84,13 +84,7 @@ impl RelocationHandler<'_> {
         if order.dry_run {
             return Ok(());
         }
-        self.plan_removal(
-            moving.queue,
-            moving.sequence,
-            order.reason,
-            order.who.to_owned(),
-            plan,
-        );
+        self.plan_removal(moving.place(), order.reason, order.who, plan);
         let target = moving.origin.queue.as_ref().map(ToString::to_string);
         if let Some(note) = plan.notes.last_mut() {
             note.to.clone_from(&target);
@@ -99,7 +93,7 @@ impl RelocationHandler<'_> {
                 ..Detail::removal(plan.operation.id)
             };
         }
-        plan.operation.note_published(target.unwrap_or_default());
+        plan.operation.published.insert(target.unwrap_or_default());
         if let Way::Job { job, .. } = order.way {
             self.jobs.tell(job, Fate::Forwarded);
         }

@@ -39,7 +39,7 @@ impl RelocationHandler<'_> {
         if let Some(deleted) = self.deleted_subscriber(step, row) {
             let reason = AccountReason::Discarded(ReasonCode::UNKNOWN_REMOTE_Q_MGR);
             let who = format!("publication for deleted queue manager {deleted}");
-            self.plan_removal(queue, sequence, reason, who, plan);
+            self.plan_removal((queue, sequence), reason, &who, plan);
             return Reroute::Done;
         }
         let Some((target, mut moved)) = self.place_with_room(step, queue, row, pass) else {
@@ -58,11 +58,8 @@ impl RelocationHandler<'_> {
         {
             return Reroute::NeedsBody;
         }
-        let arrived = (
-            &mut moved.descriptor,
-            &moved.header,
-            &body.unwrap_or_default(),
-        );
+        let body = body.unwrap_or_default();
+        let arrived = (&mut moved.descriptor, &moved.header, &body);
         match self.arrival_report(step, (queue, row), (to, false), arrived, plan) {
             Ok(report) => {
                 self.plan_move(queue, sequence, row, &target, moved, plan);
@@ -175,10 +172,7 @@ impl RelocationHandler<'_> {
                     failure: row.descriptor.failure.clone(),
                     channel_hops: row.descriptor.channel_hops,
                     // Of what was put here nobody needs to know it here.
-                    put_queue_manager: row
-                        .descriptor
-                        .put_queue_manager
-                        .clone()
+                    put_queue_manager: (row.descriptor.put_queue_manager.clone())
                         .filter(|name| *name != qmgr.attributes.name),
                     ..header.descriptor
                 };

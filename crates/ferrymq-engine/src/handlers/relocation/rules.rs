@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::{DeadLetterRule, Queue, SYSTEM_DEAD_LETTER_QUEUE, Usage};
+use ferrymq_objects::{DeadLetterRule, SYSTEM_DEAD_LETTER_QUEUE, Usage};
 use ferrymq_types::{
-    AccountReason, Change, HOPS_MAX, MessageRow, MoveExpiry, ObjectId, QueueName, ReasonCode,
-    RequestedReport, Sequence,
+    AccountReason, Change, HOPS_MAX, MessageRow, ObjectId, QueueName, ReasonCode, RequestedReport,
+    Sequence, Timestamp,
 };
 
 use super::redrive::{Moving, Order, Way};
 use super::{Apart, Plan, RelocationHandler, topic_of_origin};
 use crate::api::{REMOVED_QUEUE, State, Step};
-use crate::dead_letters::{
-    Act, Origin, Verdict, by_rule, failed_on_foreign_route, origin_of, without_header,
-};
+use crate::dead_letters::{Act, Origin, Verdict, by_rule, failed_on_foreign_route, without_header};
+use crate::entry::Entry;
 use crate::journal::{Detail, Note};
 use crate::limits::{SERVICE_ATTEMPTS_MAX, SERVICE_RETRY_INTERVAL};
 use crate::queues::{Attention, Leaving};
@@ -27,47 +26,21 @@ impl RelocationHandler<'_> {
     fn plan_act(
         &mut self,
         step: &mut Step<'_>,
-        (queue, sequence): (ObjectId, Sequence),
-        row: Box<MessageRow>,
+        moving: Moving,
         act: Act,
         rule: Option<&DeadLetterRule>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let (Some(entry), Some(from)) = (
-            self.queues.entry(queue, sequence),
-            self.queues.get(queue).map(|q| q.name().clone()),
-        ) else {
-            return Ok(());
-        };
         let who = rule.map_or_else(|| self.catalog.myself(), by_rule);
-        let moving = Moving {
-            queue,
-            from,
-            sequence,
-            origin: origin_of(self.catalog, &row),
-            row,
-            entry,
-            message: plan.message.clone(),
-        };
-        let order = |reason| Order {
-            who: &who,
-            reason,
-            way: Way::Cycle,
-            expiry: MoveExpiry::Remaining,
-            header: false,
-            dry_run: false,
-        };
+        let order = |reason| Order::new(&who, reason, Way::Cycle);
         match (act, rule) {
             (Act::Lapse, _) if moving.from.as_str() != REMOVED_QUEUE => {
-                let order = Order {
-                    who: &self.catalog.myself(),
-                    ..order(AccountReason::Lapsed)
-                };
+                let me = self.catalog.myself();
+                let order = Order::new(&me, AccountReason::Lapsed, Way::Cycle);
                 self.plan_kill(step, moving, UNDO_WINDOW, &order, plan)
             }
             (Act::Lapse, _) => {
-                let reason = AccountReason::Lapsed;
-                self.plan_removal(queue, sequence, reason, who.clone(), plan);
+                self.plan_removal(moving.place(), AccountReason::Lapsed, &who, plan);
                 Ok(())
             }
             (Act::Cycle, _) => {
@@ -150,20 +123,11 @@ impl RelocationHandler<'_> {
         let elsewhere = put_by.filter(|name| name != me);
         order.header = true;
         // Whatever the other one calls it: the receiving end of the channel knows what is meant.
-        let there = QueueName::new(SYSTEM_DEAD_LETTER_QUEUE)
-            .map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let name = match &elsewhere {
-            Some(_) => there,
-            None => {
-                let name = self
-                    .catalog
-                    .qmgr()
-                    .attributes
-                    .dead_letter_queue_name
-                    .clone();
-                name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?
-            }
+            Some(_) => QueueName::new(SYSTEM_DEAD_LETTER_QUEUE).ok(),
+            None => self.catalog.dead_letter_queue().cloned(),
         };
+        let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         self.plan_send(step, moving, (&name, elsewhere.as_ref()), &order, plan)
     }
 
@@ -183,17 +147,11 @@ impl RelocationHandler<'_> {
             })
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let name = self.present_origin(&name, &moving.origin, plan)?;
-        let target = match self.catalog.qmgr().queue(&name) {
-            Some(Queue::Local(local)) => local.clone(),
-            Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) | None => {
-                return Err(ReasonCode::UNKNOWN_OBJECT_NAME);
-            }
-        };
+        let target = self.catalog.local_queue(&name).cloned();
+        let target = target.map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let mut descriptor = moving.row.descriptor.clone();
         let header = without_header(&mut descriptor, moving.row.header.clone());
-        let mut record = descriptor.failure.take().unwrap_or_default();
-        record.faulted = true;
-        descriptor.failure = Some(record);
+        descriptor.failure.get_or_insert_default().faulted = true;
         let is_persistent = moving.entry.is_persistent() && !target.definition_type.is_temporary();
         self.plan_order(moving, &target, (descriptor, header), order, plan)?;
         if let Some(q) = self.queues.get_mut(target.base.id) {
@@ -212,7 +170,7 @@ impl RelocationHandler<'_> {
         (queue, sequence): (ObjectId, Sequence),
         origin: &Origin,
         reason: AccountReason,
-        who: String,
+        who: &str,
         plan: &mut Plan,
     ) {
         let (Some(entry), Some(q)) = (self.queues.entry(queue, sequence), self.queues.get(queue))
@@ -224,7 +182,7 @@ impl RelocationHandler<'_> {
             from: q.name().clone(),
             to: Some(q.name().to_string()),
             reason,
-            who,
+            who: who.to_owned(),
             cause_hash: origin.cause_hash.unwrap_or(0),
             durable: entry.is_persistent(),
             detail: Detail {
@@ -232,6 +190,17 @@ impl RelocationHandler<'_> {
                 ..Detail::default()
             },
         });
+    }
+
+    /// What the rules and policies in force say of a dead letter.
+    pub(crate) fn judge(
+        &self,
+        queue: ObjectId,
+        row: &MessageRow,
+        entry: &Entry,
+        now: Timestamp,
+    ) -> Verdict {
+        (self.dead_letters).judge(self.catalog, self.queues, queue, (row, entry), now)
     }
 
     /// Plans what is to be done with a message whose time has come.
@@ -245,26 +214,15 @@ impl RelocationHandler<'_> {
         let Some(entry) = self.queues.entry(queue, sequence) else {
             return;
         };
-        let origin = origin_of(self.catalog, &row);
-        let verdict = self.dead_letters.judge(
-            self.catalog,
-            self.queues,
-            queue,
-            (&row, &entry),
-            &origin,
-            step.now,
-        );
-        let before = self
-            .queues
-            .get(queue)
-            .and_then(|q| q.attention(sequence))
-            .unwrap_or_default();
+        let verdict = self.judge(queue, &row, &entry, step.now);
+        let origin = &verdict.origin;
+        let before = self.queues.attention(queue, sequence).unwrap_or_default();
         let mut attention = verdict.attention(before.failed);
         if let Some((due, act)) = verdict.act
             && due <= step.now
         {
             let publishes =
-                act == Act::Cycle && topic_of_origin(self.catalog, &row, &origin).is_some();
+                act == Act::Cycle && topic_of_origin(self.catalog, &row, origin).is_some();
             let demotes =
                 matches!(act, Act::Cycle | Act::Fault) && origin.is_temporary(self.catalog);
             let reports = matches!(act, Act::Cycle | Act::Forward)
@@ -276,14 +234,17 @@ impl RelocationHandler<'_> {
                 return;
             }
             let rule = verdict.rule.as_ref();
-            let Err(why) = self.plan_act(step, (queue, sequence), row, act, rule, plan) else {
+            let Some(moving) = self.moving((queue, sequence), row, plan.message.clone()) else {
+                return;
+            };
+            let Err(why) = self.plan_act(step, moving, act, rule, plan) else {
                 if let Some(rule) = rule.filter(|_| act != Act::Lapse) {
                     self.dead_letters.count_action(rule);
                 }
                 return;
             };
             let place = (queue, sequence);
-            attention = Some(self.put_off(step, place, (&origin, &verdict), before, why, plan));
+            attention = Some(self.put_off(step, place, &verdict, before, why, plan));
         }
         // It stays. Nobody could get it while its row was read.
         self.dead_letters
@@ -309,12 +270,7 @@ impl RelocationHandler<'_> {
         } else if plan.is_alone {
             plan.message = message;
         } else {
-            plan.apart.push(Apart {
-                queue,
-                sequence,
-                row: None,
-                why,
-            });
+            plan.apart.push(Apart::unread(queue, sequence, why));
         }
         plan.message.is_some()
     }
@@ -324,7 +280,7 @@ impl RelocationHandler<'_> {
         &mut self,
         step: &Step<'_>,
         place: (ObjectId, Sequence),
-        (origin, verdict): (&Origin, &Verdict),
+        verdict: &Verdict,
         before: Attention,
         why: ReasonCode,
         plan: &mut Plan,
@@ -350,7 +306,7 @@ impl RelocationHandler<'_> {
             .as_ref()
             .map_or_else(|| self.catalog.myself(), by_rule);
         let reason = AccountReason::Held(why);
-        self.plan_stay(place, origin, reason, who, plan);
+        self.plan_stay(place, &verdict.origin, reason, &who, plan);
         Attention {
             due: None,
             failed,

@@ -1,10 +1,10 @@
 //! The due time, backout count and hold of a message that a move, an import or an undo puts on a queue.
 
-use ferrymq_types::{Change, DeliveryCount, ObjectId, ReasonCode, Sequence, Timestamp, UndoState};
+use ferrymq_types::{DeliveryCount, ObjectId, ReasonCode, Sequence, Timestamp, UndoState};
 
 use super::redrive::Moving;
 use super::{Plan, RelocationHandler};
-use crate::api::undo_state::state_before_removal;
+use crate::api::state_before_removal;
 use crate::queues::Failed;
 
 impl Moving {
@@ -40,14 +40,11 @@ impl Plan {
     ) {
         self.due.insert(sequence, due);
         if is_persistent {
-            self.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery: DeliveryCount {
-                    due: Some(due),
-                    ..DeliveryCount::of(0)
-                },
-            });
+            let delivery = DeliveryCount {
+                due: Some(due),
+                ..DeliveryCount::of(0)
+            };
+            self.changes.push(delivery.change(queue, sequence));
         }
     }
 }
@@ -73,7 +70,7 @@ impl RelocationHandler<'_> {
             return;
         };
         if let Some(failure) = &failure {
-            let failed = Failed::new(failure.reason, &failure.cause, &failure.consumer);
+            let failed = Failed::from_stored(failure);
             if state.is_held {
                 plan.held.insert(sequence, failed);
             } else {
@@ -91,11 +88,7 @@ impl RelocationHandler<'_> {
                 due: due.or((count > 0).then_some(Timestamp::ZERO)),
                 rejection: failure,
             };
-            plan.changes.push(Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            });
+            plan.changes.push(delivery.change(queue, sequence));
         }
     }
 }

@@ -2,31 +2,53 @@
 
 use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{
-    AccountReason, FailureRecord, Intervention, MessageRow, MoveExpiry, ObjectId, QueueName,
+    AccountReason, FailureRecord, Intervention, MessageDescriptor, MessageRow, ObjectId, QueueName,
     ReasonCode, Sent, Sequence, Timestamp, UndoState,
 };
 
 use super::redrive::{Moving, Order, Way};
 use super::{Plan, RelocationHandler};
-use crate::api::{State, Step, intervention_of, undo_state};
-use crate::dead_letters::{
-    Act, dead_letter_header, death_from_header, origin_of, with_header, without_header,
-};
+use crate::api::{State, Step, intervention_of, is_removed};
+use crate::dead_letters::Act;
 use crate::handlers::routing::{Destination, routing_handler};
 
+/// Consecutive operations on one message that can be undone, the last one first.
+const UNDO_DEPTH_MAX: usize = 4;
+
 /// Marks a dead letter that waits for an operator: the rule that removed it must not remove it again.
-pub(crate) fn restored(now: Timestamp, operation: Option<u64>) -> Box<Intervention> {
-    let mut done = Intervention::new(now, operation);
-    done.restored = true;
-    Box::new(done)
+pub(crate) fn restored(now: Timestamp) -> Box<Intervention> {
+    Box::new(Intervention {
+        restored: true,
+        ..Intervention::new(now, None)
+    })
 }
 
 /// As [`restored`], and an earlier operation on the message can still be undone.
 fn mark_restored(record: &mut FailureRecord, now: Timestamp) {
-    if record.last_intervention().is_none() {
-        record.set_intervention(Some(restored(now, None)));
+    let done = record.intervention.get_or_insert_with(|| restored(now));
+    done.restored = true;
+}
+
+/// Keeps only the last `kept` operations in a record, so that it does not grow.
+fn forget_moves(record: &mut FailureRecord, kept: usize) {
+    if let Some(done) = &mut record.intervention
+        && let Some(sent) = &mut done.moved
+    {
+        match kept.checked_sub(1) {
+            Some(kept) => forget_moves(&mut sent.before, kept),
+            None => (done.moved, done.operation) = (None, None),
+        }
     }
-    record.intervention.get_or_insert_default().restored = true;
+}
+
+/// Gives a message its record from before a move. The failures since the move still count.
+pub(super) fn restore_record(
+    descriptor: &mut MessageDescriptor,
+    mut record: FailureRecord,
+    failed: u32,
+) {
+    record.total_failed = record.total_failed.saturating_add(failed);
+    descriptor.failure = (record != FailureRecord::default()).then(|| Box::new(record));
 }
 
 impl RelocationHandler<'_> {
@@ -43,43 +65,31 @@ impl RelocationHandler<'_> {
         let descriptor = &moving.row.descriptor;
         let mut before = descriptor.failure.as_deref().cloned().unwrap_or_default();
         before.sent = None;
-        let mut is_death_derived = false;
-        if before.current.is_none() {
-            // A retry strips the header, and an undo by an older release rebuilds it from this.
-            let me = &self.catalog.qmgr().attributes.name;
-            before.current = dead_letter_header(&moving.row)
-                .and_then(|header| death_from_header(&header, me, descriptor.put_time));
-            is_death_derived = before.current.is_some();
-        }
-        let held = self
-            .queues
-            .get(moving.queue)
-            .and_then(|q| q.poison().get(&moving.sequence));
-        let mut state = UndoState::default();
-        state.queue_manager = self.catalog.qmgr().attributes.id;
-        state.epoch = self.journal.epoch().get();
-        state.sequence = moving.sequence;
-        state.backout_count = moving.entry.backout_count;
-        state.due = moving.entry.due;
-        state.failure = held
-            .map(|held| held.failed().rejection(true))
-            .or_else(|| self.dead_letters.stored_cause(moving.sequence));
-        state.is_held = held.is_some();
-        state.is_death_derived = is_death_derived;
-        state.header = moving.row.header.clone();
-        state.format = descriptor.format.clone();
-        state.encoding = descriptor.encoding;
-        state.coded_character_set_id = descriptor.coded_character_set_id;
-        state.channel_hops = descriptor.channel_hops;
-        state.has_put_queue_manager = descriptor.put_queue_manager.is_some();
-        let mut sent = Box::new(Sent {
+        forget_moves(&mut before, UNDO_DEPTH_MAX.saturating_sub(1));
+        let held = self.queues.held(moving.queue, moving.sequence);
+        let cause = || self.dead_letters.stored_cause(moving.sequence);
+        let state = UndoState {
+            queue_manager: self.catalog.qmgr().attributes.id,
+            epoch: self.journal.epoch().get(),
+            sequence: moving.sequence,
+            backout_count: moving.entry.backout_count,
+            due: moving.entry.due,
+            failure: held.map(|it| it.rejection(true)).or_else(cause),
+            is_held: held.is_some(),
+            header: moving.row.header.clone(),
+            format: descriptor.format.clone(),
+            encoding: descriptor.encoding,
+            coded_character_set_id: descriptor.coded_character_set_id,
+            channel_hops: descriptor.channel_hops,
+            has_put_queue_manager: descriptor.put_queue_manager.is_some(),
+        };
+        Box::new(Sent {
             job,
             from: moving.from.clone(),
             expires_at: descriptor.expires_at,
             before,
-        });
-        undo_state::attach(state, &mut sent);
-        sent
+            undo: Some(Box::new(state)),
+        })
     }
 
     /// Plans the return of a message to the queue from which it was removed or moved.
@@ -94,48 +104,27 @@ impl RelocationHandler<'_> {
             reason: AccountReason::Restored,
             ..*order
         };
-        let mut descriptor = moving.row.descriptor.clone();
-        let mut record = descriptor.failure.take().unwrap_or_default();
-        let intervention = record.intervention.take();
-        let Some(removed) = record.removed.take() else {
-            let moved = intervention
-                .and_then(|done| done.moved)
-                .filter(|_| plan.operation.of_operation.is_some());
+        let done = intervention_of(&moving.row.descriptor)
+            .cloned()
+            .unwrap_or_default();
+        if !is_removed(&moving.row.descriptor) {
+            let moved = done.moved.filter(|_| plan.operation.of_operation.is_some());
             let moved = moved.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
             return self.plan_unsent(step, moving, *moved, &order, plan);
-        };
-        // The original of an edited message keeps its mark, so that a retry can warn of double processing.
-        let replaced = intervention.as_ref().and_then(|done| done.replaced.clone());
-        if let Some(done) = intervention
-            && let Some(mut sent) = done.moved
-        {
-            // A rule would remove the message again, or retry the original of an edited one.
-            let waits = done.operation.is_none() || done.replaced.is_some();
-            if let Some(state) = undo_state::detach(&mut sent) {
-                if waits {
-                    mark_restored(&mut sent.before, step.now);
-                }
-                if let Some(before) = &mut sent.before.intervention {
-                    before.replaced = replaced.or(before.replaced.take());
-                }
-                return self.plan_exact_return(step, moving, (*sent, state), &order, plan);
-            }
         }
-        // An older release removed it, and stored neither its position nor its due time.
-        let Some(target) = self.former_queue(step, (&removed.from, &moving), &order, plan)? else {
-            return Ok(());
+        let Some((state, mut sent)) = done.moved.and_then(|mut it| Some((it.undo.take()?, it)))
+        else {
+            return self.plan_old_restore(step, moving, &order, plan);
         };
-        // It did not fail: its removal alone made it a dead letter.
-        record.current.take_if(|death| {
-            death.reason == ReasonCode::MOVED_BY_OPERATOR && death.queue == removed.from
-        });
-        record
-            .intervention
-            .insert(restored(step.now, None))
-            .replaced = replaced;
-        descriptor.failure = Some(record);
-        let header = moving.row.header.clone();
-        self.plan_order(moving, &target, (descriptor, header), &order, plan)
+        // A rule would remove the message again, or retry the original of an edited one.
+        if done.operation.is_none() || done.replaced.is_some() {
+            mark_restored(&mut sent.before, step.now);
+        }
+        // The original of an edited message keeps its mark, so that a retry can warn of double processing.
+        if let Some(before) = &mut sent.before.intervention {
+            before.replaced = done.replaced.or(before.replaced.take());
+        }
+        self.plan_exact_return(step, moving, (*sent, *state), &order, plan)
     }
 
     /// Plans that a message that a job or an operator moved is again what it was before.
@@ -147,45 +136,15 @@ impl RelocationHandler<'_> {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        if let Some(state) = undo_state::detach(&mut sent) {
-            if sent.job == 0 {
-                // The job that sent it before the operator's move still waits for its outcome.
-                let record = moving.row.descriptor.failure.as_ref();
-                sent.before.sent = record.and_then(|record| record.sent.clone());
-            }
-            return self.plan_exact_return(step, moving, (sent, state), order, plan);
-        }
-        // An older release moved it: it returns to the end of its queue.
-        let Some(target) = self.former_queue(step, (&sent.from, &moving), order, plan)? else {
-            return Ok(());
+        let Some(state) = sent.undo.take() else {
+            return self.plan_old_return(step, moving, sent, order, plan);
         };
-        // A message that waits for a channel returns without the transmission header that the move added.
-        let addressed = self
-            .queues
-            .as_addressed(self.catalog, moving.queue, &moving.row, step.now)
-            .filter(|_| target.usage != Usage::Transmission);
-        let row = addressed.map_or_else(|| moving.row.clone(), |(row, _)| row);
-        let mut descriptor = row.descriptor;
-        let mut header = without_header(&mut descriptor, row.header);
-        descriptor.expires_at = sent.expires_at;
-        let dead_letter_queue = self
-            .catalog
-            .qmgr()
-            .attributes
-            .dead_letter_queue_name
-            .as_ref();
-        if dead_letter_queue == Some(&sent.from)
-            && let Some(death) = &sent.before.current
-        {
-            header = with_header(&mut descriptor, &header, death, step.now);
+        if sent.job == 0 {
+            // The job that sent it before the operator's move still waits for its outcome.
+            let record = moving.row.descriptor.failure.as_ref();
+            sent.before.sent = record.and_then(|record| record.sent.clone());
         }
-        let mut record = sent.before;
-        // Failures since the move still count.
-        record.total_failed = record
-            .total_failed
-            .saturating_add(moving.entry.backout_count);
-        descriptor.failure = (record != FailureRecord::default()).then(|| Box::new(record));
-        self.plan_order(moving, &target, (descriptor, header), order, plan)
+        self.plan_exact_return(step, moving, (sent, *state), order, plan)
     }
 
     /// Plans the return of a message to its former position, with its former header, history and delivery state.
@@ -214,15 +173,7 @@ impl RelocationHandler<'_> {
         };
         let queue = target.base.id;
         let mut row = self.former_row(step.now, &moving, sent, &state);
-        let origin = origin_of(self.catalog, &row);
-        let verdict = self.dead_letters.judge(
-            self.catalog,
-            self.queues,
-            queue,
-            (&row, &moving.entry),
-            &origin,
-            step.now,
-        );
+        let verdict = self.judge(queue, &row, &moving.entry, step.now);
         if let Some((due, Act::Kill | Act::Lapse)) = verdict.act
             && due <= step.now
         {
@@ -238,7 +189,13 @@ impl RelocationHandler<'_> {
             .filter(|sequence| !self.queues.is_purged(queue, *sequence));
         let arrivals = plan.arrived.len();
         let message = (row.descriptor, row.header);
-        self.plan_order_to(moving, (&target, position), message, order, plan)?;
+        self.plan_order(
+            moving,
+            &target,
+            message,
+            &Order { position, ..*order },
+            plan,
+        )?;
         // Neither a dry run nor a message that stopped its queue adds an arrival.
         if let Some(&place) = plan.arrived.get(arrivals) {
             self.plan_former_delivery(step.now, place, state, plan);
@@ -276,22 +233,14 @@ impl RelocationHandler<'_> {
         if !state.has_put_queue_manager {
             descriptor.put_queue_manager = None;
         }
-        let mut record = sent.before;
-        if state.is_death_derived {
-            record.current = None;
-        }
-        // Failures since the move still count.
-        record.total_failed = record
-            .total_failed
-            .saturating_add(moving.entry.backout_count);
-        descriptor.failure = (record != FailureRecord::default()).then(|| Box::new(record));
+        restore_record(descriptor, sent.before, moving.entry.backout_count);
         row.header = state.header.clone();
         row
     }
 
     /// The local queue to which a message returns. A deleted poison queue is created again; a dry run gets `None` instead.
     /// A message of a deleted subscription goes to the one that has taken its place.
-    fn former_queue(
+    pub(super) fn former_queue(
         &mut self,
         step: &Step<'_>,
         (name, moving): (&QueueName, &Moving),
@@ -329,42 +278,20 @@ impl RelocationHandler<'_> {
             return;
         };
         let sent = row.descriptor.failure.as_ref().and_then(|f| f.sent.clone());
-        let from = self.queues.get(queue).map(|q| q.name().clone());
-        let is_back = match (sent, from) {
-            (Some(sent), Some(from)) => {
-                let job = sent.job;
-                let who = self.jobs.author(job);
-                let who = format!("{} (job {job})", who.unwrap_or_default());
-                let order = Order {
-                    who: &who,
-                    reason: AccountReason::Restored,
-                    way: Way::Operator { anew: false },
-                    expiry: MoveExpiry::Original,
-                    header: false,
-                    dry_run: false,
-                };
-                let moving = Moving {
-                    queue,
-                    from,
-                    sequence,
-                    origin: origin_of(self.catalog, &row),
-                    row,
-                    entry,
-                    message: None,
-                };
-                // It hears no more of it: it was not got, and did not die.
-                self.jobs.let_go(queue, sequence);
-                let is_back = self.plan_unsent(step, moving, *sent, &order, plan).is_ok();
-                if is_back {
-                    self.jobs.count_undone(job);
-                } else {
-                    self.jobs.sent(queue, sequence, job);
-                }
-                is_back
+        if let Some(sent) = sent
+            && let Some(moving) = self.moving((queue, sequence), row, None)
+        {
+            let job = sent.job;
+            let who = format!("{} (job {job})", self.jobs.author(job));
+            let order = Order::new(&who, AccountReason::Restored, Way::Operator { anew: false });
+            // It hears no more of it: it was not got, and did not die.
+            self.jobs.let_go(queue, sequence);
+            if self.plan_unsent(step, moving, *sent, &order, plan).is_ok() {
+                return self.jobs.count_undone(job);
             }
-            (Some(_) | None, Some(_) | None) => false,
-        };
-        if is_back || entry.state != State::Fetching {
+            self.jobs.sent(queue, sequence, job);
+        }
+        if entry.state != State::Fetching {
             return;
         }
         if self.queues.is_held(queue, sequence) {

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_objects::{Enabled, LocalQueue, Queue, Target};
 use ferrymq_types::{
-    CHANNEL_HOPS_MAX, Message, MessageDescriptor, ObjectId, Persistence, QueueManagerName,
-    QueueName, ReasonCode, TransmissionHeader,
+    CHANNEL_HOPS_MAX, DeadLetterHeader, Message, MessageDescriptor, ObjectId, Persistence,
+    QueueManagerName, QueueName, ReasonCode, TransmissionHeader,
 };
 
 use super::{RoutingHandler, admit_shared_topic, with_transmission_header};
 use crate::api::{ObjectName, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
-use crate::dead_letters::{mark_local_failure, record_header};
-use crate::redefinitions::{Since, record_destination};
+use crate::dead_letters::{mark_local_failure, record_header, record_long_destination};
+use crate::redefinitions::{Since, record_destination, record_refusal};
 use crate::routes::Wish;
 
 /// A queue that takes a message: a local one, or the transmission queue on the way to another queue manager.
@@ -76,6 +76,34 @@ impl RoutingHandler<'_> {
                     queue,
                     remote: None,
                 }),
+        }
+    }
+
+    /// Gives a message that was made here the dead-letter header for the queue that has refused it, and an id if it has none.
+    pub(crate) fn make_dead_letter(
+        &mut self,
+        step: &Step<'_>,
+        message: &mut Message,
+        (queue, queue_manager): (&str, &str),
+        reason: ReasonCode,
+    ) {
+        let (descriptor, me) = (
+            &mut message.descriptor,
+            self.catalog.qmgr().attributes.name.as_str(),
+        );
+        record_refusal(self.catalog, descriptor, reason);
+        message.header = DeadLetterHeader::wrap(
+            descriptor,
+            &message.header,
+            reason,
+            queue,
+            queue_manager,
+            me,
+            step.now,
+        );
+        record_long_destination(self.catalog, descriptor, &message.header, queue);
+        if descriptor.message_id.is_none() {
+            descriptor.message_id = self.journal.next_message_id(self.catalog);
         }
     }
 
@@ -167,31 +195,25 @@ impl RoutingHandler<'_> {
         if resolution.path.iter().any(|q| q.base().put == Enabled::No) {
             return Err(ReasonCode::PUT_INHIBITED);
         }
-        if let Target::Remote {
-            remote_queue,
-            remote_queue_manager,
-            ..
-        } = &resolution.target
-        {
-            self.check_enabled_on(remote_queue, remote_queue_manager)
-                .map_err(|failure| failure.reason)?;
-        }
-        Ok(match resolution.target {
-            Target::Local(local) => Destination {
-                queue: local.clone(),
-                remote: None,
-            },
+        let (queue, remote) = match resolution.target {
+            Target::Local(local) => (local, None),
             Target::Remote {
                 transmission_queue,
                 remote_queue,
                 remote_queue_manager,
-            } => Destination {
-                queue: transmission_queue.clone(),
-                remote: Some((remote_queue, remote_queue_manager)),
-            },
+            } => {
+                self.check_enabled_on(&remote_queue, &remote_queue_manager)
+                    .map_err(|failure| failure.reason)?;
+                (
+                    transmission_queue,
+                    Some((remote_queue, remote_queue_manager)),
+                )
+            }
             // Choosing has ended.
             Target::Cluster(_) => return Err(ReasonCode::UNEXPECTED_ERROR),
-        })
+        };
+        let queue = queue.clone();
+        Ok(Destination { queue, remote })
     }
 }
 

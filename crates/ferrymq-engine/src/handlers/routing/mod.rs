@@ -18,12 +18,9 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Failure, ObjectName, Put, PutDone, Step};
-use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::journal::Journal;
-use crate::queues::Queues;
 use crate::redefinitions::{Since, is_shared, presume_putter, record_destination};
-use crate::routes::{NOT_FIXED, Resolved, Routes, Wish};
+use crate::routes::{NOT_FIXED, Resolved, Wish};
 use crate::topics::is_managed;
 
 pub(crate) use authority::LastCheck;
@@ -34,15 +31,8 @@ pub(crate) use reports::{Report, beside_original, report_bytes_max};
 
 handler! {
     RoutingHandler, routing_handler! in routing;
-    reads {
-        catalog: Catalog,
-        bodies: Bodies,
-    }
-    writes {
-        journal: Journal,
-        queues: Queues,
-        routes: Routes,
-    }
+    reads { catalog, bodies }
+    writes { journal, queues, routes }
 }
 
 /// A put that passed all checks.

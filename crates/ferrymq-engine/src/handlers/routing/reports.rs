@@ -7,20 +7,19 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_types::{
-    AccountReason, ApplicationType, CorrelationId, DeadLetterHeader, InternalProperty, Message,
-    MessageDescriptor, MessageId, MessageType, ObjectId, Persistence, ReasonCode, ReportOptions,
-    RequestedReport, Timestamp, TransmissionHeader,
+    AccountReason, ApplicationType, CorrelationId, InternalProperty, Message, MessageDescriptor,
+    MessageId, MessageType, ObjectId, Persistence, ReasonCode, ReportOptions, RequestedReport,
+    Timestamp, TransmissionHeader,
 };
 
 use super::{Checked, LastCheck, RoutingHandler};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
-use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
 use crate::queues::{mark_arrival, unreported_arrival};
-use crate::redefinitions::{Since, record_refusal, record_report};
+use crate::redefinitions::{Since, record_report};
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -238,7 +237,7 @@ impl RoutingHandler<'_> {
             requested
         };
         let made_by = self.catalog.qmgr().attributes.name.to_string();
-        let message = report_about(original, requested, feedback, &made_by, step.now)?;
+        let mut message = report_about(original, requested, feedback, &made_by, step.now)?;
         let (queue, queue_manager) = (
             original.descriptor.reply_to_queue.as_str(),
             original.descriptor.reply_to_queue_manager.as_str(),
@@ -248,32 +247,10 @@ impl RoutingHandler<'_> {
             Ok(checked) => return Some(checked),
             Err(reason) => reason,
         };
-        let mut descriptor = message.descriptor;
-        descriptor.properties.clear_transit();
-        record_refusal(self.catalog, &mut descriptor, refusal);
-        let header = DeadLetterHeader::wrap(
-            &mut descriptor,
-            &message.header,
-            refusal,
-            queue,
-            queue_manager,
-            &made_by,
-            step.now,
-        );
-        record_long_destination(self.catalog, &mut descriptor, &header, queue);
-        if descriptor.message_id.is_none() {
-            descriptor.message_id = self.journal.next_message_id(self.catalog);
-        }
-        let dead = Message {
-            descriptor,
-            header,
-            body: message.body,
-        };
-        let durable = match dead.descriptor.persistence {
-            Persistence::Persistent => true,
-            Persistence::NonPersistent => false,
-        };
-        match self.address_dead_letter_in_reserve(step, ObjectId::ZERO, dead) {
+        message.descriptor.properties.clear_transit();
+        self.make_dead_letter(step, &mut message, (queue, queue_manager), refusal);
+        let durable = message.descriptor.persistence == Persistence::Persistent;
+        match self.address_dead_letter_in_reserve(step, ObjectId::ZERO, message) {
             Ok((target, dead)) => Some(Report::To {
                 queue: target.base.id,
                 message: Box::new(dead),

@@ -1,7 +1,5 @@
 //! What a backout did with each message, read from the state before and after it.
 
-use std::time::Duration;
-
 use ferrymq_types::{ObjectId, Sequence, UnitOfWorkId};
 
 use super::StatusHandler;
@@ -35,20 +33,11 @@ impl StatusHandler<'_> {
                 let queue = unit.gets.get(sequence)?.queue;
                 Some((queue, sequence, self.queues.entry(queue, sequence)?))
             };
-            match only {
-                Some(only) => only
-                    .iter()
-                    .copied()
-                    .take(RESULTS_MAX)
-                    .filter_map(locked)
-                    .collect(),
-                None => unit
-                    .gets
-                    .keys()
-                    .take(RESULTS_MAX)
-                    .filter_map(locked)
-                    .collect(),
-            }
+            let places: Vec<Sequence> = match only {
+                Some(only) => only.iter().copied().take(RESULTS_MAX).collect(),
+                None => unit.gets.keys().take(RESULTS_MAX).collect(),
+            };
+            places.into_iter().filter_map(locked).collect()
         });
         Before {
             messages,
@@ -93,10 +82,7 @@ impl StatusHandler<'_> {
                         }
                     }
                     Some(new) => {
-                        let due = new.due.unwrap_or(step.now).as_millis();
-                        BackoutAction::Redeliver(Duration::from_millis(
-                            due.saturating_sub(step.now.as_millis()),
-                        ))
+                        BackoutAction::Redeliver(new.due.unwrap_or(step.now).since(step.now))
                     }
                 };
                 Some(BackoutResult {

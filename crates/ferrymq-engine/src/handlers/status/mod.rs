@@ -8,21 +8,12 @@ use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode, Sequence};
 
 use super::handler;
 use crate::api::{Answer, ConnectionId, Failure, HandleId, Inquired, MessageState, Reply};
-use crate::catalog::Catalog;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::queues::{QueueState, Queues};
-use crate::transactions::Transactions;
+use crate::connections::Access;
+use crate::queues::QueueState;
 
 handler! {
     StatusHandler, status_handler! in status;
-    reads {
-        catalog: Catalog,
-        queues: Queues,
-        connections: Connections,
-        transactions: Transactions,
-        dead_letters: DeadLetters,
-    }
+    reads { catalog, queues, connections, transactions, dead_letters }
     writes {}
 }
 
@@ -64,8 +55,8 @@ impl StatusHandler<'_> {
     pub(crate) fn inquire(&self, connection: ConnectionId, handle: HandleId) -> Answer {
         let open = self
             .connections
-            .handle_for_inquire(self.queues, connection, handle)?;
-        let name = open.name();
+            .handle_for(self.queues, connection, handle, Access::Inquire)?;
+        let name = &open.name;
         // Of one that clusters have, the first place answers for all.
         let in_cluster = || {
             let places = self.catalog.qmgr().clusters.queues.get(&name.queue)?;

@@ -19,42 +19,19 @@ use crate::api::{
     Answer, CloseOption, ConnectionId, Failure, HandleId, InputUse, ObjectName, OpenOptions,
     Opened, Reply, RequestId, Step, Subscribe, Subscribed, TopicName,
 };
-use crate::bodies::Bodies;
-use crate::catalog::{Catalog, NameFormat, Owner};
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
-use crate::events::Events;
+use crate::catalog::{NameFormat, Owner};
 use crate::handlers::open::open_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::Queues;
-use crate::requests::Requests;
-use crate::routes::Routes;
 use crate::topics::{
     DURABLE_QUEUES, JmsTerms, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription,
-    TopicHandle, Topics, UNNAMED, is_temporary_topic, resolve_topic,
+    TopicHandle, UNNAMED, is_temporary_topic, resolve_topic,
 };
-use crate::transactions::Transactions;
 
 handler! {
     SubscriptionHandler, subscription_handler! in subscriptions;
     reads {}
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        transactions: Transactions,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-    }
+    writes { catalog, journal, bodies, queues, routes, connections, transactions, topics, jobs, dead_letters, events, requests }
 }
 
 /// Its `BOTHRESH` and `BOQNAME`, where set, apply to the queues of JMS subscriptions.

@@ -43,14 +43,12 @@ impl SubscriptionHandler<'_> {
         after: Position,
         subscribed: Subscribed,
     ) {
-        let mut pending = PendingRetained {
-            connection,
-            to: Recipient::Subscription(subscription),
-            left: self.topics.retained_for(subscription),
-            given: 0,
-            after,
-            subscribed: Some(Box::new(subscribed)),
-        };
+        let (to, left) = (
+            Recipient::Subscription(subscription),
+            self.topics.retained_for(subscription),
+        );
+        let mut pending = PendingRetained::new(connection, to, left);
+        (pending.after, pending.subscribed) = (after, Some(Box::new(subscribed)));
         let arriving = self.arriving_retained(subscription, &mut pending);
         self.give_retained(step, id, pending);
         for (batch, publication) in arriving {
@@ -130,15 +128,8 @@ impl SubscriptionHandler<'_> {
         subscription: u64,
     ) {
         let left = self.topics.retained_for(subscription);
-        let pending = PendingRetained {
-            connection,
-            to: Recipient::Subscription(subscription),
-            left,
-            given: 0,
-            after: Position::ZERO,
-            subscribed: None,
-        };
-        self.give_retained(step, id, pending);
+        let to = Recipient::Subscription(subscription);
+        self.give_retained(step, id, PendingRetained::new(connection, to, left));
     }
 
     /// Sends another member the retained publications that are not in its list. 2437 if there are none.
@@ -150,19 +141,10 @@ impl SubscriptionHandler<'_> {
         member: QueueManagerName,
         listed: Vec<u64>,
     ) {
-        let pending = PendingRetained {
-            connection,
-            left: self.topics.retained_missing(
-                self.catalog,
-                &member,
-                &listed.into_iter().collect(),
-            ),
-            to: Recipient::Member(member),
-            given: 0,
-            after: Position::ZERO,
-            subscribed: None,
-        };
-        self.give_retained(step, id, pending);
+        let listed = listed.into_iter().collect();
+        let left = self.topics.retained_missing(self.catalog, &member, &listed);
+        let to = Recipient::Member(member);
+        self.give_retained(step, id, PendingRetained::new(connection, to, left));
     }
 
     /// Goes on with what is in memory, until something has to be read.

@@ -7,55 +7,38 @@ use std::sync::Arc;
 use ferrymq_types::{ChannelName, Message, Position, ReasonCode, Sequence};
 
 use super::handler;
-use crate::api::{Answer, ConnectionId, MatchIds, Reply, RequestId, State, Step, Transmission};
-use crate::bodies::Bodies;
-use crate::catalog::Catalog;
-use crate::channels::Channels;
-use crate::connections::Connections;
-use crate::dead_letters::DeadLetters;
+use crate::api::{
+    Answer, ConnectionId, MatchIds, Reply, RequestId, State, Step, Transmission, request,
+};
 use crate::entry::Key;
-use crate::events::Events;
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::sender::sender_handler;
-use crate::jobs::Jobs;
-use crate::journal::Journal;
-use crate::queues::{Cause, ChannelCause, Queues, Wanted, Watched, Woken};
-use crate::redistribution::{Redistribution, transit};
-use crate::requests::{Chosen, Pending, Requests, SenderGet};
-use crate::routes::Routes;
-use crate::topics::Topics;
+use crate::queues::{Cause, ChannelCause, Wanted, Watched, Woken};
+use crate::redistribution::transit;
+use crate::requests::{Chosen, Pending, SenderGet};
 use crate::work::BTreeSet;
 
 handler! {
     TransmitHandler, transmit_handler! in transmit;
-    reads {
-        redistribution: Redistribution,
-    }
-    writes {
-        catalog: Catalog,
-        journal: Journal,
-        bodies: Bodies,
-        queues: Queues,
-        routes: Routes,
-        connections: Connections,
-        channels: Channels,
-        topics: Topics,
-        jobs: Jobs,
-        dead_letters: DeadLetters,
-        events: Events,
-        requests: Requests,
-    }
+    reads { redistribution }
+    writes { catalog, journal, bodies, queues, routes, connections, channels, topics, jobs, dead_letters, events, requests }
 }
 
 impl TransmitHandler<'_> {
-    pub(crate) fn sender_get(&mut self, step: &mut Step<'_>, id: RequestId, mut p: SenderGet) {
-        let (connection, channel) = (p.connection, p.channel.clone());
-        let queue = match self.channels.own_queue(connection, &channel) {
-            Ok(_) if self.channels.waiting(&channel).is_some() => {
+    pub(crate) fn sender_get(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        request: request::SenderGet,
+    ) {
+        let channel = &request.channel;
+        let queue = match self.channels.own_queue(connection, channel) {
+            Ok(_) if self.channels.waiting(channel).is_some() => {
                 return step.fail(id, Position::ZERO, ReasonCode::UOW_NOT_AVAILABLE);
             }
-            Ok(_) if self.channels.only_settles(&channel) => {
+            Ok(_) if self.channels.only_settles(channel) => {
                 return step.fail(id, Position::ZERO, ReasonCode::OBJECT_CHANGED);
             }
             Ok(queue) => queue,
@@ -64,7 +47,13 @@ impl TransmitHandler<'_> {
         if let Err(failure) = self.queues.sendable(queue) {
             return step.reply(id, Position::ZERO, Err(failure));
         }
-        p.queue = queue;
+        let p = SenderGet {
+            connection,
+            request,
+            queue,
+            chosen: Vec::new(),
+            more: false,
+        };
         self.run_sender_get(step, id, p);
     }
 
@@ -78,11 +67,11 @@ impl TransmitHandler<'_> {
                 .queues
                 .get(p.queue)
                 .map_or(Position::ZERO, |q| q.last_change());
-            let Some(until) = p.wait_until.filter(|until| *until > step.now) else {
-                self.channels.set_waiting(&p.channel, None);
+            let Some(until) = p.request.wait_until.filter(|until| *until > step.now) else {
+                self.channels.set_waiting(&p.request.channel, None);
                 return step.fail(id, last_change, ReasonCode::NO_MSG_AVAILABLE);
             };
-            self.channels.set_waiting(&p.channel, Some(id));
+            self.channels.set_waiting(&p.request.channel, Some(id));
             return self.requests.wait_until(until, id, Pending::SenderGet(p));
         }
         let missing: Vec<Sequence> = p
@@ -97,7 +86,7 @@ impl TransmitHandler<'_> {
         for sequence in missing {
             self.requests.fetch(step, id, p.queue, sequence);
         }
-        self.channels.set_waiting(&p.channel, Some(id));
+        self.channels.set_waiting(&p.request.channel, Some(id));
         self.requests.wait(id, Pending::SenderGet(p));
     }
 
@@ -121,7 +110,8 @@ impl TransmitHandler<'_> {
                 move_handler!(self).expire(step, &[(p.queue, key.sequence)]);
                 continue;
             }
-            let enough = p.chosen.len() >= p.messages_max.max(1) as usize || bytes >= p.bytes_max;
+            let enough = p.chosen.len() >= p.request.messages_max.max(1) as usize
+                || bytes >= p.request.bytes_max;
             if enough && !p.chosen.is_empty() {
                 p.more = true;
                 return;
@@ -131,7 +121,7 @@ impl TransmitHandler<'_> {
                 sequence: key.sequence,
                 message: self.bodies.get(key.sequence).cloned(),
                 // A failing channel must not lose a message that was put to a local queue.
-                fast: p.fast && !entry.is_persistent() && !transit::may_be_moving(&entry),
+                fast: p.request.fast && !entry.is_persistent() && !transit::may_be_moving(&entry),
             });
             self.queues.hide(p.queue, key.sequence, State::Fetching);
         }
@@ -165,7 +155,7 @@ impl TransmitHandler<'_> {
 
     /// Answers with the messages: fast ones are gone from now on, the others are locked to their batch.
     fn transmit(&mut self, step: &mut Step<'_>, id: RequestId, p: SenderGet) {
-        self.channels.set_waiting(&p.channel, None);
+        self.channels.set_waiting(&p.request.channel, None);
         let mut after = Position::ZERO;
         let mut transmissions = Vec::with_capacity(p.chosen.len());
         let mut fast = Vec::new();
@@ -193,7 +183,7 @@ impl TransmitHandler<'_> {
         }
         self.queues.count_get(p.queue, step.now);
         self.queues.watch(self.catalog, p.queue, Watched::Got);
-        self.channels.handed_out(&p.channel, locked, fast);
+        self.channels.handed_out(&p.request.channel, locked, fast);
         let reply = Reply::Transmissions(transmissions, p.more);
         step.reply(id, after, Ok(reply));
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrymq_types::{
-    AccountReason, ChannelName, DeadLetterHeader, Message, MessageDescriptor, MessageRow, ObjectId,
-    Position, QueueName, ReasonCode, Sequence, TransmissionHeader,
+    AccountReason, Change, ChannelName, DeadLetterHeader, Message, MessageDescriptor, MessageRow,
+    ObjectId, Position, QueueName, ReasonCode, Sequence, TransmissionHeader,
 };
 
 use super::TransmitHandler;
@@ -52,24 +52,16 @@ fn rewrap(
     };
     let read = TransmissionHeader::read(bytes, step.now);
     let (mut descriptor, header, new_body, queue, destination) = match read {
-        Ok((header, length)) if in_body => {
-            let data = message.data();
-            let body = data.slice(length.min(data.len())..);
-            (
-                header.descriptor,
-                Bytes::new(),
-                Some(body),
-                header.remote_queue,
-                header.remote_queue_manager,
-            )
+        Ok((found, length)) => {
+            let rest = |bytes: &Bytes| bytes.slice(length.min(bytes.len())..);
+            let (header, new_body) = if in_body {
+                (Bytes::new(), Some(rest(&message.data())))
+            } else {
+                (rest(&message.header), None)
+            };
+            let (queue, destination) = (found.remote_queue, found.remote_queue_manager);
+            (found.descriptor, header, new_body, queue, destination)
         }
-        Ok((header, length)) => (
-            header.descriptor,
-            message.header.slice(length.min(message.header.len())..),
-            None,
-            header.remote_queue,
-            header.remote_queue_manager,
-        ),
         Err(_) => (
             message.descriptor.clone(),
             message.header.clone(),
@@ -120,30 +112,23 @@ impl TransmitHandler<'_> {
         p: PendingDeadLetter,
     ) {
         let sequence = p.sequence;
-        let answer =
-            match self
-                .channels
-                .held_by_sender(self.queues, p.connection, &p.channel, sequence)
-            {
-                Err(failure) => match self.channels.take_fast(&p.channel, sequence) {
-                    Some(message) => self.dead_letter_fast(step, &p, message),
-                    None => Err(failure),
-                },
-                Ok(queue) => {
-                    let entry = self.queues.entry(queue, sequence);
-                    let message = self.bodies.get(sequence).cloned();
-                    match entry.and_then(|e| Some((message?, e.body))) {
-                        None => {
-                            self.requests.fetch(step, id, queue, sequence);
-                            return self.requests.wait(id, Pending::DeadLetter(p));
-                        }
-                        Some((message, body)) => {
-                            let row = row_of(&message, body);
-                            self.dead_letter(step, &p, queue, &row, &message)
-                        }
-                    }
-                }
-            };
+        let held = self
+            .channels
+            .held_by_sender(self.queues, p.connection, &p.channel, sequence);
+        let answer = match held {
+            Err(failure) => match self.channels.take_fast(&p.channel, sequence) {
+                Some(message) => self.dead_letter_fast(step, &p, message),
+                None => Err(failure),
+            },
+            Ok(queue) => {
+                let message = self.bodies.get(sequence).cloned();
+                let Some((entry, message)) = self.queues.entry(queue, sequence).zip(message) else {
+                    self.requests.fetch(step, id, queue, sequence);
+                    return self.requests.wait(id, Pending::DeadLetter(p));
+                };
+                self.dead_letter(step, &p, queue, &row_of(&message, entry.body), &message)
+            }
+        };
         step.answer(id, answer);
     }
 
@@ -185,12 +170,7 @@ impl TransmitHandler<'_> {
             .way_to_dead_letters(queue, &new.descriptor, length)
             .map_err(|reason| self.dead_letter_failure(reason))?;
         let mut plan = Plan::default();
-        if self.channels.leave_batch(channel, sequence)
-            && let Some(sender) = self.channels.sender(channel)
-        {
-            let row = Box::new(sender.row.clone());
-            plan.changes.push(ferrymq_types::Change::SetSender(row));
-        }
+        plan.changes.extend(self.leave_batch(channel, sequence));
         let row_changed = !plan.changes.is_empty();
         if p.report {
             let beside = new.new_body.as_ref().map_or(0, |b| b.len() as u64);
@@ -229,16 +209,16 @@ impl TransmitHandler<'_> {
         relocation_handler!(self).plan_report(report, plan);
     }
 
+    /// Takes a message out of its batch. Returns the channel's new row if that batch is in doubt.
+    fn leave_batch(&mut self, channel: &ChannelName, sequence: Sequence) -> Option<Change> {
+        let is_changed = self.channels.leave_batch(channel, sequence);
+        let sender = self.channels.sender(channel).filter(|_| is_changed)?;
+        Some(Change::SetSender(Box::new(sender.row.clone())))
+    }
+
     fn dead_letter_failure(&self, reason: ReasonCode) -> Failure {
-        Failure::new(
-            reason,
-            self.catalog
-                .qmgr()
-                .attributes
-                .dead_letter_queue_name
-                .as_ref()
-                .map(ToString::to_string),
-        )
+        let queue = &self.catalog.qmgr().attributes.dead_letter_queue_name;
+        Failure::new(reason, queue.as_ref().map(ToString::to_string))
     }
 
     fn dead_letter_fast(
@@ -346,13 +326,7 @@ impl TransmitHandler<'_> {
                 return Ok((Position::ZERO, Reply::Done));
             }
         };
-        let mut changes = Vec::new();
-        if self.channels.leave_batch(channel, sequence)
-            && let Some(sender) = self.channels.sender(channel)
-        {
-            let row = Box::new(sender.row.clone());
-            changes.push(ferrymq_types::Change::SetSender(row));
-        }
+        let changes = Vec::from_iter(self.leave_batch(channel, sequence));
         let row_changed = !changes.is_empty();
         let moved = [(queue, sequence)];
         let position = message_handler!(self).take_away(step, &moved, &reason, &who, changes);

@@ -406,7 +406,7 @@ fn operations_of_an_older_release_are_undone_to_the_end_of_the_queue() {
                 && let Some(record) = &mut row.descriptor.failure
                 && let Some(done) = &mut record.intervention
             {
-                done.moved.as_mut().unwrap().before.intervention = None;
+                done.moved.as_mut().unwrap().undo = None;
                 done.moved.take_if(|_| record.removed.is_some());
             }
         }

@@ -94,10 +94,7 @@ fn a_dead_letter_that_the_receiver_could_not_deliver_gets_its_facts_back() {
 #[test]
 fn no_retry_resolves_a_name_that_the_sender_cannot_vouch_for() {
     let (mut on_route, mut relayed) = (departed("QM0"), departed("QM1"));
-    on_route
-        .intervention
-        .get_or_insert_default()
-        .transmission_queue = Some(queue_name("XQ"));
+    on_route.details.transmission_queue = Some(queue_name("XQ"));
     relayed.mark_foreign(true);
     for record in [departed("QM1"), departed("QM3"), on_route, relayed] {
         let w = &mut arrived(record);
@@ -170,8 +167,7 @@ fn regression_a_partner_learns_the_facts_but_no_user_and_no_history() {
     let death = ours.current.as_mut().unwrap();
     (death.by, death.last_consumer) = ("alice".into(), "alice".into());
     let death = death.clone();
-    let done = ours.intervention.as_mut().unwrap();
-    done.subscriber.as_mut().unwrap().owner = "alice".into();
+    ours.details.subscriber.as_mut().unwrap().owner = "alice".into();
     let theirs = ours.for_partner().unwrap();
     assert_eq!(
         (theirs.cycles, theirs.redrive_count, theirs.total_failed),

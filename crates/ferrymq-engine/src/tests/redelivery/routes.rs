@@ -2,7 +2,7 @@
 
 use ferrymq_deadletter::DeadLetterAction;
 use ferrymq_objects::{Enabled, Queue};
-use ferrymq_types::{Message, Properties, Timestamp, TransmissionHeader};
+use ferrymq_types::{DeathDetails, Message, Properties, Timestamp, TransmissionHeader};
 
 use super::exact_undo::{PURGE, ask, operate, start_job, undo};
 use super::moves::{page, request};
@@ -147,7 +147,7 @@ fn regression_every_retry_uses_the_transmission_queue_on_which_the_message_faile
         ("refused under release 0.2.0", |w| {
             refuse_persistent(w);
             w.restart_from_release_0_2();
-            assert_eq!(record(w, "DLQ").intervention, None);
+            assert_eq!(record(w, "DLQ").details, DeathDetails::default());
         }),
         ("sender deleted", |w| {
             refuse_persistent(w);

@@ -52,7 +52,7 @@ fn refused(user: &str) -> World {
 }
 
 fn refusal(w: &mut World, queue: &str) -> Option<Refusal> {
-    record(w, queue).intervention?.refusal
+    record(w, queue).details.refusal
 }
 
 #[test]

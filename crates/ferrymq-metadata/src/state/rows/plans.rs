@@ -6,7 +6,7 @@ use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
 
 use super::{Applicable, Changes};
-use crate::plan::Plan;
+use crate::codec::plan::Plan;
 
 impl Applicable {
     /// A repeated plan gets its earlier outcome. After an error, `self` must be discarded.

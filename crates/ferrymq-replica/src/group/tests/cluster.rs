@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, tcp};
 use tokio::sync::{mpsc, watch};
@@ -14,8 +15,8 @@ use tokio::task::JoinSet;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
+use crate::transport::Connecting;
 use ferrymq_journal::JournalOptions;
-use ferrymq_metadata::Connecting;
 use ferrymq_store::StoreOptions;
 use ferrymq_store::conformance::message;
 use ferrymq_store_rocksdb::RocksOptions;
@@ -24,10 +25,9 @@ use ferrymq_transport::{
 };
 use ferrymq_types::{BodyId, Position, QueueManagerName, WriteSet};
 
-use crate::{
-    Event, GroupStatus, Proposer, Replica, ReplicaConfig, ReplicaOptions, ReplicaStore, Replicas,
-    Start, Transport,
-};
+use crate::group::{Event, GroupStatus, Proposer, Replica, ReplicaConfig, Replicas, Start};
+use crate::storage::{ReplicaOptions, ReplicaStore};
+use crate::transport::Transport;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 const BODY_BYTES: usize = 64 << 10;
@@ -90,7 +90,7 @@ impl Transport for Relays {
             client.set_nodelay(true)?;
             server.set_nodelay(true)?;
             let (client, server) = (client.into_split(), server.into_split());
-            let mut tasks = relays.forwarding.lock().unwrap();
+            let mut tasks = relays.forwarding.lock();
             tasks.spawn(relays.clone().forward(node, client.0, server.1));
             tasks.spawn(relays.clone().forward(node, server.0, client.1));
             Ok(channel)
@@ -216,7 +216,7 @@ impl Cluster {
 
     /// Closes every connection, as a restart of the nodes would.
     pub(super) async fn drop_connections(&self) {
-        let mut tasks = std::mem::take(&mut *self.forwarding.lock().unwrap());
+        let mut tasks = std::mem::take(&mut *self.forwarding.lock());
         tasks.shutdown().await;
     }
 

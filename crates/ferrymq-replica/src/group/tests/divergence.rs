@@ -15,9 +15,9 @@ use super::cluster::{Cluster, body, in_time};
 use super::next_node;
 use crate::group::network::Peer;
 use crate::group::recovery::raise_term;
+use crate::group::{ELECTION_TIMEOUT, Ended, Start};
 use crate::storage::Checksum;
 use crate::types::Vote;
-use crate::{ELECTION_TIMEOUT, Ended, Start};
 
 fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
@@ -35,7 +35,7 @@ async fn with_an_older_copy_on_node_2() -> Cluster {
     copy(&directory, &older);
     cluster.start(2, Start::Join).await;
     cluster.put(1).await;
-    let has_applied = |status: &crate::GroupStatus| {
+    let has_applied = |status: &crate::group::GroupStatus| {
         let copy = status.member(1).and_then(|member| member.copy);
         copy.is_some_and(|copy| copy.position == 4)
     };
@@ -100,7 +100,7 @@ async fn a_replica_that_has_applied_what_its_leader_lacks_stops() {
     let mut cluster = with_an_older_copy_on_node_2().await;
     // Without its record the copy passes for intact, so the group loses message 4.
     let journal = cluster.directory(2).join("journal");
-    fs::remove_file(journal.join(ferrymq_voter::FILE_NAME)).unwrap();
+    fs::remove_file(journal.join(ferrymq_raft::voter::FILE_NAME)).unwrap();
     for node in [2, 3] {
         cluster.start(node, Start::Join).await;
     }

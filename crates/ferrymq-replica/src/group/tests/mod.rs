@@ -9,7 +9,7 @@ use openraft::LogIdOptionExt as _;
 
 use ferrymq_types::BodyId;
 
-use crate::{Ended, Event, ReplicaError, Start, Survey};
+use crate::group::{Ended, Event, ReplicaError, Start, Survey};
 use cluster::{Cluster, body, in_time};
 
 fn next_node(node: u64) -> u64 {
@@ -162,7 +162,7 @@ async fn an_empty_store_does_not_vote_in_place_of_the_lost_one() {
     let mut network = super::network::Peer::new(cluster.replica(3).local(), lost, 1);
     let vote = crate::types::Vote::new(u64::MAX, cluster.replica(3).id());
     let request = openraft::raft::VoteRequest::new(vote, None);
-    let option = openraft::network::RPCOption::new(crate::ELECTION_TIMEOUT);
+    let option = openraft::network::RPCOption::new(crate::group::ELECTION_TIMEOUT);
     let refused = openraft::network::NetVote::vote(&mut network, request, option).await;
     assert!(refused.is_err(), "{refused:?}");
     cluster.start(2, Start::Join).await;

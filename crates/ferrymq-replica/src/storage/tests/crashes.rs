@@ -7,8 +7,8 @@ use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
 use tempfile::{TempDir, tempdir};
 
 use super::*;
+use crate::storage::{StoreKind, inspect};
 use crate::types::Vote;
-use crate::{StoreKind, inspect};
 
 const DIRECTORY: &str = "FERRYMQ_TEST_REPLICA_DIRECTORY";
 const SIGABRT: i32 = 6;

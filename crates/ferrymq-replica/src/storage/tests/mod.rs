@@ -7,8 +7,9 @@ mod running;
 use std::path::Path;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use openraft::EntryPayload;
-use openraft::storage::{RaftLogStorageExt as _, RaftStateMachine as _};
+use openraft::storage::{RaftLogReader as _, RaftLogStorageExt as _, RaftStateMachine as _};
 
 use ferrymq_journal::{Journal, JournalOptions};
 use ferrymq_store::conformance::message;
@@ -19,7 +20,7 @@ use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
 use ferrymq_types::{Position, QueueManagerName, WriteSet};
 
 use super::{ReplicaOptions, ReplicaStore, SnapshotData};
-use crate::Command;
+use crate::command::Command;
 use crate::types::{Entry, LogId};
 
 const OPTIONS: ReplicaOptions = ReplicaOptions::new(
@@ -65,8 +66,10 @@ fn entries(term: u64, first: u64, commands: Vec<Command>) -> Vec<Entry> {
 /// Appends and applies commands, as a group of one does.
 async fn commit(store: &ReplicaStore, commands: Vec<Command>) {
     let entries = entries(1, store.shared.log.index().next_index(), commands);
-    store.log().blocking_append(entries.clone()).await.unwrap();
-    let committed = entries.into_iter().map(|entry| Ok((entry, None)));
+    let (first, mut log) = (store.shared.log.index().next_index(), store.log());
+    log.blocking_append(entries).await.unwrap();
+    let committed: Vec<_> = log.entries_stream(first..).await.collect().await;
+    let committed = committed.into_iter().map(|entry| Ok((entry?, None)));
     store
         .machine()
         .apply(futures::stream::iter(committed))

@@ -12,8 +12,8 @@ use ferrymq_store::{RecordLog as _, RowKey, StoreError};
 use super::*;
 use crate::storage::index::{CACHE_BYTES, Source};
 use crate::storage::{LogStorage, StateMachine, scrub};
+use crate::storage::{StoreKind, StoredReplica, inspect};
 use crate::types::{TypeConfig, Vote};
-use crate::{StoreKind, StoredReplica, inspect};
 
 const LARGE: ReplicaOptions = ReplicaOptions {
     journal: JournalOptions {

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use ferrymq_journal::sim::{SimDisk, SimFile, SimLock};
 use ferrymq_journal::{Disk, DiskFile};
-use ferrymq_voter::{FileStamp, Host};
+use ferrymq_raft::voter::{FileStamp, Host};
 
 use super::scheduler::{self, Process, random, random_millis};
 use super::thread::{self, Turn};
-use super::{lock, time};
+use super::time;
 use crate::trace;
 
 static DEVICES: Mutex<BTreeMap<u64, Arc<Device>>> = Mutex::new(BTreeMap::new());
@@ -39,11 +40,11 @@ pub struct Device {
 impl Device {
     /// Gives `node` an empty disk.
     pub fn replace(node: u64) {
-        lock(&DEVICES).insert(node, Arc::default());
+        DEVICES.lock().insert(node, Arc::default());
     }
 
     pub fn of(node: u64) -> Arc<Self> {
-        lock(&DEVICES)[&node].clone()
+        DEVICES.lock()[&node].clone()
     }
 
     pub fn current() -> Arc<Self> {
@@ -59,7 +60,7 @@ impl Device {
     }
 
     pub fn cut_power(&self) {
-        *lock(&self.boots) += 1;
+        *self.boots.lock() += 1;
         self.journal.get().unwrap().crash(random(0..u64::MAX));
     }
 
@@ -127,7 +128,7 @@ impl JournalDirectory {
 
 impl Host for JournalDirectory {
     fn boot_id(&self) -> Option<String> {
-        Some(lock(&self.device.boots).to_string())
+        Some(self.device.boots.lock().to_string())
     }
 
     fn now(&self) -> Duration {

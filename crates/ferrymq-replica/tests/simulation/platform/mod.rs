@@ -12,7 +12,8 @@ pub mod thread;
 pub mod time;
 
 use std::convert::Infallible;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub use disk::{JournalDirectory as OsDisk, JournalDirectory as OsHost};
 pub use managed_store::ManagedStore;
@@ -27,11 +28,6 @@ pub fn random_id() -> Result<u64, Infallible> {
 
 pub fn unix_seconds() -> u64 {
     scheduler::now().as_secs()
-}
-
-/// A failed seed must not fail the next one.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 macro_rules! unless_simulated {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,18 +13,16 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tonic::body::Body;
 use tonic::codegen::{Service, StdError, http};
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
-use ferrymq_metadata::Connecting;
-
-use super::lock;
 use super::scheduler::{self, Process, Task, random_millis};
 use super::time::{Elapsed, Instant, sleep, timeout};
-use crate::{Replicas, Transport};
+use crate::{Connecting, Replicas, Transport};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -33,7 +31,7 @@ static LISTENERS: Mutex<BTreeMap<u64, (Process, Replicas)>> = Mutex::new(BTreeMa
 
 /// Forgets all routes.
 pub fn reset() {
-    lock(&ROUTES).clear();
+    ROUTES.lock().clear();
 }
 
 /// Serves the replicas of the current process until it ends.
@@ -42,14 +40,16 @@ pub fn listen() -> Replicas {
 
     impl Drop for Listening {
         fn drop(&mut self) {
-            let listener = lock(&LISTENERS).remove(&self.0);
+            let listener = LISTENERS.lock().remove(&self.0);
             drop(listener);
         }
     }
 
     let process = Process::current();
     let replicas = Replicas::new(Arc::new(Identity(process.node())));
-    lock(&LISTENERS).insert(process.node(), (process, replicas.clone()));
+    LISTENERS
+        .lock()
+        .insert(process.node(), (process, replicas.clone()));
     let listening = Listening(process.node());
     process.spawn(std::future::pending().map(move |()| drop(listening)));
     replicas
@@ -88,7 +88,7 @@ pub struct Route {
 
 impl Route {
     pub fn between(from: u64, to: u64) -> Arc<Self> {
-        lock(&ROUTES).entry((from, to)).or_default().clone()
+        ROUTES.lock().entry((from, to)).or_default().clone()
     }
 
     pub fn set_blocked(&self, is_blocked: bool) {
@@ -96,18 +96,18 @@ impl Route {
     }
 
     pub fn set_delay(&self, millis_max: u64) {
-        *lock(&self.delay_millis_max) = millis_max;
+        *self.delay_millis_max.lock() = millis_max;
     }
 
     /// Breaks the calls in progress.
     pub fn cut(&self) {
-        let senders = std::mem::take(&mut *lock(&self.senders));
+        let senders = std::mem::take(&mut *self.senders.lock());
         senders.into_iter().for_each(Task::abort);
     }
 
     /// When a frame that is sent now is due.
     fn arrival(&self) -> Duration {
-        scheduler::now() + random_millis(0..1 + *lock(&self.delay_millis_max))
+        scheduler::now() + random_millis(0..1 + *self.delay_millis_max.lock())
     }
 
     async fn deliver_at(&self, arrival: Duration) {
@@ -173,7 +173,7 @@ impl Incoming {
                 Some(Packet::End) => return None,
                 Some(Packet::Response(_)) | None => Err(connection_reset()),
             };
-            *lock(&activity.0) = scheduler::now();
+            *activity.0.lock() = scheduler::now();
             Some((frame, (this, activity)))
         });
         Body::new(StreamBody::new(futures::StreamExt::fuse(frames)))
@@ -201,7 +201,7 @@ pub fn connect(transport: &dyn Transport, node: u64) -> Opening {
     Box::pin(async move {
         timeout(CONNECT_TIMEOUT, out.travel().then(|()| back.travel())).await?;
         Ok(Channel {
-            server: lock(&LISTENERS).get(&node).ok_or("connection refused")?.0,
+            server: LISTENERS.lock().get(&node).ok_or("connection refused")?.0,
             out,
             back,
             activity: Activity::default(),
@@ -210,7 +210,7 @@ pub fn connect(transport: &dyn Transport, node: u64) -> Opening {
 }
 
 async fn serve(request: http::Request<Body>, responses: &Outgoing) -> Option<()> {
-    let replicas = lock(&LISTENERS)[&Process::current().node()].1.clone();
+    let replicas = LISTENERS.lock()[&Process::current().node()].1.clone();
     let call = if request.uri().path().ends_with("/RunBatch") {
         replicas.batch_service().call(request)
     } else {
@@ -245,8 +245,8 @@ impl Service<http::Request<Body>> for Channel {
                 () = responses.1.closed().then(|()| out.travel()) => {}
             }
         });
-        lock(&self.out.senders).push(client);
-        lock(&self.back.senders).push(server);
+        self.out.senders.lock().push(client);
+        self.back.senders.lock().push(server);
         Box::pin(async move {
             let Some(Packet::Response(head)) = answers.receive().await else {
                 return Err(connection_reset());
@@ -271,7 +271,7 @@ impl Activity {
     }
 
     pub fn last_progress(&self) -> Instant {
-        Instant::now() - (scheduler::now() - *lock(&self.0))
+        Instant::now() - (scheduler::now() - *self.0.lock())
     }
 
     /// Frames arrive whole, so no transfer extends the limit.

@@ -3,9 +3,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
+use parking_lot::Mutex;
 
 use ferrymq_store::memory::{MemoryDisk, MemoryOptions, MemoryRows};
 use ferrymq_store::{
@@ -16,7 +17,6 @@ use ferrymq_store_rocksdb::RocksOptions;
 use ferrymq_types::Position;
 
 use super::disk::Device;
-use super::lock;
 use super::thread::{self, Turn};
 
 const FILE: &str = "ROWS";
@@ -90,7 +90,7 @@ impl Rows {
     }
 
     fn memory(&self) -> Arc<MemoryRows> {
-        lock(&self.memory).clone()
+        self.memory.lock().clone()
     }
 }
 
@@ -147,7 +147,7 @@ impl RowStore for Rows {
     }
 
     fn reopen(&self) -> Result<(), StoreError> {
-        *lock(&self.memory) = load(&self.directory)?;
+        *self.memory.lock() = load(&self.directory)?;
         Ok(())
     }
 }

@@ -5,15 +5,14 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 
 use ferrymq_store::memory::Random;
-
-use super::lock;
 
 /// The simulated time that one poll takes.
 const POLL_TIME: Duration = Duration::from_micros(1);
@@ -73,7 +72,7 @@ impl Scheduler {
 
 /// Fires one timer or polls one task. The lock is released first, because both call back.
 fn step() {
-    let mut state = lock(&SCHEDULER);
+    let mut state = SCHEDULER.lock();
     let next_timer = state.timers.first_key_value().map(|((at, _), _)| *at);
     if state.ready.is_empty() || next_timer.is_some_and(|at| at <= state.now) {
         let ((at, _), waker) = state.timers.pop_first().expect("all tasks wait for ever");
@@ -94,14 +93,14 @@ fn step() {
         drop(state);
         let polled = future.as_mut().poll(&mut Context::from_waker(&waker));
         if polled.is_pending() {
-            lock(&SCHEDULER).tasks[id].future = Some(future);
+            SCHEDULER.lock().tasks[id].future = Some(future);
         }
     }
 }
 
 /// Runs `main` to its end, and then drops all tasks. Returns false if any task or thread panicked.
 pub fn run(seed: u64, main: impl Future<Output = ()> + Send + 'static) -> bool {
-    *lock(&SCHEDULER) = Scheduler::new(seed);
+    *SCHEDULER.lock() = Scheduler::new(seed);
     let main = Process::current().spawn(main);
     let outcome = catch_unwind(AssertUnwindSafe(|| {
         for _ in 0..POLLS_MAX {
@@ -112,25 +111,25 @@ pub fn run(seed: u64, main: impl Future<Output = ()> + Send + 'static) -> bool {
         }
         panic!("a task is in a busy loop at {:?}", now());
     }));
-    let processes = lock(&SCHEDULER).processes.len();
+    let processes = SCHEDULER.lock().processes.len();
     (0..processes).for_each(|process| Process(process).kill());
     outcome.is_ok()
 }
 
 /// The time since the start of the run.
 pub fn now() -> Duration {
-    lock(&SCHEDULER).now
+    SCHEDULER.lock().now
 }
 
 /// The clock of the current process. Like a real one, it never shows the same time twice.
 pub fn read_clock() -> Duration {
-    let mut state = lock(&SCHEDULER);
+    let mut state = SCHEDULER.lock();
     state.now += Duration::from_nanos(1);
     state.now + state.processes[state.current.0].clock_offset
 }
 
 pub fn random(range: Range<u64>) -> u64 {
-    range.start + lock(&SCHEDULER).random.below(range.end - range.start)
+    range.start + SCHEDULER.lock().random.below(range.end - range.start)
 }
 
 pub fn random_millis(range: Range<u64>) -> Duration {
@@ -143,7 +142,7 @@ pub struct Timer((Duration, u64));
 
 impl Timer {
     pub fn after(time: Duration, waker: Waker) -> Self {
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         let at = state.now + time;
         Self(state.add_timer(at, waker))
     }
@@ -151,7 +150,7 @@ impl Timer {
 
 impl Drop for Timer {
     fn drop(&mut self) {
-        let waker = lock(&SCHEDULER).timers.remove(&self.0);
+        let waker = SCHEDULER.lock().timers.remove(&self.0);
         drop(waker);
     }
 }
@@ -161,18 +160,18 @@ pub struct Task(usize);
 
 impl Task {
     pub fn abort(self) {
-        let future = lock(&SCHEDULER).tasks[self.0].future.take();
+        let future = SCHEDULER.lock().tasks[self.0].future.take();
         drop(future);
     }
 
     pub fn is_finished(self) -> bool {
-        lock(&SCHEDULER).tasks[self.0].future.is_none()
+        SCHEDULER.lock().tasks[self.0].future.is_none()
     }
 }
 
 impl Wake for Task {
     fn wake(self: Arc<Self>) {
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         if let Err(place) = state.ready.binary_search(&self.0) {
             state.ready.insert(place, self.0);
         }
@@ -190,26 +189,26 @@ impl Process {
             clock_offset: random_millis(1_000_000..2_000_000),
             ..ProcessState::default()
         };
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         state.processes.push(process);
         Self(state.processes.len() - 1)
     }
 
     pub fn current() -> Self {
-        lock(&SCHEDULER).current
+        SCHEDULER.lock().current
     }
 
     pub fn node(self) -> u64 {
-        lock(&SCHEDULER).processes[self.0].node
+        SCHEDULER.lock().processes[self.0].node
     }
 
     /// See [`super::thread`].
     pub fn storage_turn(self) -> Arc<tokio::sync::Mutex<()>> {
-        lock(&SCHEDULER).processes[self.0].storage_turn.clone()
+        SCHEDULER.lock().processes[self.0].storage_turn.clone()
     }
 
     pub fn spawn(self, future: impl Future<Output = ()> + Send + 'static) -> Task {
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         let task = Task(state.tasks.len());
         state.ready.push(task.0);
         state.tasks.push(TaskState {
@@ -226,12 +225,12 @@ impl Process {
 
     /// Gives it no processor for `time`.
     pub fn freeze(self, time: Duration) {
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         state.processes[self.0].frozen_until = state.now + time;
     }
 
     pub fn kill(self) {
-        let mut state = lock(&SCHEDULER);
+        let mut state = SCHEDULER.lock();
         state.processes[self.0].is_killed = true;
         let own = (0..state.tasks.len()).filter(|id| state.tasks[*id].process == self);
         let own: Vec<Task> = own.map(Task).collect();

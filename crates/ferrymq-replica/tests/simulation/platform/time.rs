@@ -11,7 +11,7 @@ use super::scheduler::{self, Timer};
 
 /// A time on the clock of one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Instant(Duration);
+pub struct Instant(pub(super) Duration);
 
 impl Instant {
     pub fn now() -> Self {

@@ -2,23 +2,16 @@
 
 use ferrymq_client::admin_wire as pb;
 use ferrymq_operations::Transport as _;
-use ferrymq_types::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cli::auth::AuditArgs;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry, since_ms};
+use crate::layout::{Table, given, or_dash, table, time};
 use crate::output::plural;
 
-const HEADING: &[&str] = &[
-    "SEQ", "TIME", "USER", "ADDRESS", "VIA", "ACTION", "RESULT", "QMGR", "OBJECT", "DETAIL",
-];
-
 pub(crate) async fn run(invocation: &mut Invocation, args: AuditArgs) -> Result<(), Failure> {
-    let since = args
-        .since
-        .map_or(Ok(Timestamp::ZERO), |since| since.at(now()))
-        .map_err(Failure::Usage)?;
+    let since_ms = since_ms(args.since)?.unwrap_or(0);
     let connected = invocation.connect(Retry::Yes).await?;
     if args.verify {
         return verify(invocation, &connected).await;
@@ -26,7 +19,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: AuditArgs) -> Result<
     let mut request = pb::ListAuditRequest {
         queue_manager: connected.queue_manager(),
         after: args.after,
-        since_ms: since.as_millis(),
+        since_ms,
         user: args.by.unwrap_or_default(),
         contains: args.contains.unwrap_or_default(),
         ..pb::ListAuditRequest::default()
@@ -40,7 +33,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: AuditArgs) -> Result<
         request.after = last.sequence;
         let output = &mut invocation.output;
         if output.is_text() {
-            output.table(HEADING, &entries.into_iter().map(row).collect::<Vec<_>>())?;
+            table(&entries).print(output)?;
         } else {
             entries
                 .iter()
@@ -53,12 +46,9 @@ async fn verify(invocation: &mut Invocation, connected: &Connected) -> Result<()
     let request = pb::VerifyAuditRequest {
         queue_manager: connected.queue_manager(),
     };
-    let log = invocation
-        .client_for_one(connected)
-        .admin()
-        .call(request)
-        .await?;
-    let problem = Some(log.problem).filter(|problem| !problem.is_empty());
+    let client = invocation.client_for_one(connected);
+    let log = client.admin().call(request).await?;
+    let problem = given(&log.problem);
     let output = &mut invocation.output;
     if !output.is_text() {
         output.document(&json!({
@@ -91,35 +81,26 @@ async fn verify(invocation: &mut Invocation, connected: &Connected) -> Result<()
     }
 }
 
-fn row(entry: pb::AuditEntry) -> Vec<String> {
-    let time = Timestamp::from_millis(entry.time_ms).to_string();
-    let cells = [
-        entry.sequence.to_string(),
-        time,
-        entry.user,
-        entry.address,
-        entry.interface,
-        entry.action,
-        entry.result,
-        entry.queue_manager,
-        entry.object,
-        entry.detail,
-    ];
-    cells
-        .map(|cell| {
-            if cell.is_empty() {
-                "-".to_owned()
-            } else {
-                cell
-            }
-        })
-        .into()
+fn table(entries: &[pb::AuditEntry]) -> Table {
+    let cell = |text: &str| or_dash(given(text));
+    table!(entries, |entry| {
+        "SEQ" => entry.sequence,
+        "TIME" => time(entry.time_ms),
+        "USER" => cell(&entry.user),
+        "ADDRESS" => cell(&entry.address),
+        "VIA" => cell(&entry.interface),
+        "ACTION" => cell(&entry.action),
+        "RESULT" => cell(&entry.result),
+        "QMGR" => cell(&entry.queue_manager),
+        "OBJECT" => cell(&entry.object),
+        "DETAIL" => cell(&entry.detail),
+    })
 }
 
 fn document(entry: &pb::AuditEntry) -> Value {
     json!({
         "sequence": entry.sequence,
-        "time": Timestamp::from_millis(entry.time_ms).to_string(),
+        "time": time(entry.time_ms),
         "user": entry.user,
         "address": entry.address,
         "interface": entry.interface,

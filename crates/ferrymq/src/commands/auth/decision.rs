@@ -13,7 +13,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: ExplainArgs) -> Resul
     let mut request = request(args)?;
     let connected = invocation.connect(Retry::Yes).await?;
     request.queue_manager = connected.queue_manager();
-    let decision = connected.client.admin().call(request).await?;
+    let decision = connected.admin().call(request).await?;
     let output = &mut invocation.output;
     if !output.is_text() {
         let steps = decision.steps.iter().map(|step| {
@@ -39,7 +39,7 @@ fn request(args: ExplainArgs) -> Result<pb::ExplainAccessRequest, Failure> {
     let chain = args
         .client_cert
         .as_deref()
-        .map(ferrymq_tls::load_certificates)
+        .map(|path| ferrymq_tls::load_certificates(path, None))
         .transpose();
     let chain = chain.map_err(|cause| Failure::Usage(format!("--client-cert: {cause}")))?;
     Ok(pb::ExplainAccessRequest {

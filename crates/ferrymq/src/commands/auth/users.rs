@@ -4,14 +4,14 @@ use std::fs::File;
 
 use ferrymq_client::admin_wire as pb;
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_operations::Transport as _;
-use ferrymq_types::Timestamp;
+use ferrymq_operations::{Call, Transport as _};
 use serde_json::{Value, json};
 
 use crate::cli::auth::{NewPassword, ROLES, RoleCommand, UserCommand};
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{given, or_dash, table, time};
 
 /// Room for the longest password in any encoding.
 const PASSWORD_FILE_BYTES_MAX: u64 = 8192;
@@ -38,7 +38,7 @@ pub(super) async fn user(invocation: &mut Invocation, command: UserCommand) -> R
                 roles,
                 groups,
             };
-            let added = connect(invocation).await?.admin().call(request).await?;
+            let added = call(invocation, request).await?;
             return report(invocation, "Added", &added.user.unwrap_or_default());
         }
         UserCommand::Passwd { name, password } => pb::UpdateUserRequest {
@@ -78,11 +78,7 @@ pub(super) async fn role(invocation: &mut Invocation, command: RoleCommand) -> R
 }
 
 pub(super) async fn who_am_i(invocation: &mut Invocation) -> Result<(), Failure> {
-    let me = connect(invocation)
-        .await?
-        .admin()
-        .call(pb::WhoAmIRequest {})
-        .await?;
+    let me = call(invocation, pb::WhoAmIRequest {}).await?;
     let text = format!("{} ({}), roles: {}", me.name, me.mechanism, cell(&me.roles));
     invocation.output.answer(
         &text,
@@ -90,9 +86,10 @@ pub(super) async fn who_am_i(invocation: &mut Invocation) -> Result<(), Failure>
     )
 }
 
-async fn connect(invocation: &mut Invocation) -> Result<ferrymq_client::Client, Failure> {
+async fn call<C: Call>(invocation: &mut Invocation, request: C) -> Result<C::Response, Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    Ok(invocation.client_for_one(&connected))
+    let client = invocation.client_for_one(&connected);
+    Ok(client.admin().call(request).await?)
 }
 
 fn unchanged(name: String) -> pb::UpdateUserRequest {
@@ -104,7 +101,7 @@ fn unchanged(name: String) -> pb::UpdateUserRequest {
 
 async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> Result<(), Failure> {
     let disabled = (change.disabled == Some(true)).then(|| change.name.clone());
-    let updated = connect(invocation).await?.admin().call(change).await?;
+    let updated = call(invocation, change).await?;
     if let Some(name) = disabled {
         invocation.output.remark(&format!(
             "warning: this refuses only the password and tokens of {name}. A certificate with CN={name}, or an MCAUSER of that name, still works: revoke the certificate, or block the user with SET CHLAUTH TYPE(BLOCKUSER)"
@@ -115,41 +112,30 @@ async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> R
 
 async fn remove(invocation: &mut Invocation, name: String) -> Result<(), Failure> {
     let request = pb::RemoveUserRequest { name: name.clone() };
-    connect(invocation).await?.admin().call(request).await?;
+    call(invocation, request).await?;
     let text = format!("Removed user {name}.");
     invocation
         .output
         .answer(&text, &json!({ "name": name, "removed": true }))
 }
 
-async fn all(invocation: &mut Invocation) -> Result<Vec<pb::User>, Failure> {
-    let client = connect(invocation).await?;
-    let answer = client.admin().call(pb::ListUsersRequest {}).await?;
-    Ok(answer.users)
-}
-
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
-    let users = all(invocation).await?;
+    let users = call(invocation, pb::ListUsersRequest {}).await?.users;
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&users.iter().map(document).collect::<Vec<_>>());
     }
-    let row = |user: &pb::User| {
-        vec![
-            user.name.clone(),
-            state(user).to_owned(),
-            cell(&user.roles),
-            cell(&user.groups),
-        ]
-    };
-    output.table(
-        &["USER", "STATE", "ROLES", "GROUPS"],
-        &users.iter().map(row).collect::<Vec<_>>(),
-    )
+    let table = table!(&users, |user| {
+        "USER" => user.name,
+        "STATE" => state(user),
+        "ROLES" => cell(&user.roles),
+        "GROUPS" => cell(&user.groups),
+    });
+    table.print(output)
 }
 
 async fn list_roles(invocation: &mut Invocation) -> Result<(), Failure> {
-    let users = all(invocation).await?;
+    let users = call(invocation, pb::ListUsersRequest {}).await?.users;
     let holders = |role: &str| -> Vec<String> {
         users
             .iter()
@@ -159,28 +145,17 @@ async fn list_roles(invocation: &mut Invocation) -> Result<(), Failure> {
     };
     let output = &mut invocation.output;
     if output.is_text() {
-        output.table(
-            &["ROLE", "USERS"],
-            &ROLES.map(|role| vec![role.to_owned(), cell(&holders(role))]),
-        )
+        table!(ROLES, |role| { "ROLE" => role, "USERS" => cell(&holders(role)) }).print(output)
     } else {
         output.document(&ROLES.map(|role| json!({ "role": role, "users": holders(role) })))
     }
 }
 
 fn report(invocation: &mut Invocation, verb: &str, user: &pb::User) -> Result<(), Failure> {
-    let output = &mut invocation.output;
-    if output.is_text() {
-        output.line(&format!(
-            "{verb} user {} ({}; roles: {}; groups: {}).",
-            user.name,
-            state(user),
-            cell(&user.roles),
-            cell(&user.groups)
-        ))
-    } else {
-        output.document(&document(user))
-    }
+    let (name, state) = (&user.name, state(user));
+    let (roles, groups) = (cell(&user.roles), cell(&user.groups));
+    let text = format!("{verb} user {name} ({state}; roles: {roles}; groups: {groups}).");
+    invocation.output.answer(&text, &document(user))
 }
 
 fn document(user: &pb::User) -> Value {
@@ -190,7 +165,7 @@ fn document(user: &pb::User) -> Value {
         "groups": user.groups,
         "disabled": user.disabled,
         "has_password": user.has_password,
-        "altered": Timestamp::from_millis(user.altered_ms).to_string(),
+        "altered": time(user.altered_ms),
     })
 }
 
@@ -203,11 +178,7 @@ const fn state(user: &pb::User) -> &'static str {
 }
 
 fn cell(items: &[String]) -> String {
-    if items.is_empty() {
-        "-".to_owned()
-    } else {
-        items.join(",")
-    }
+    or_dash(given(&items.join(",")))
 }
 
 /// From the file, from a prompt on a terminal, or from standard input.

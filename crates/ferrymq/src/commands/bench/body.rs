@@ -35,7 +35,8 @@ impl Run {
         })
     }
 
-    fn nanoseconds(self) -> u64 {
+    /// The time since it began.
+    pub(super) fn nanoseconds(self) -> u64 {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 }
@@ -60,9 +61,7 @@ impl Bodies {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
-            for (to, from) in chunk.iter_mut().zip(state.to_le_bytes()) {
-                *to = from;
-            }
+            chunk.copy_from_slice(&state.to_le_bytes()[..chunk.len()]);
         }
         Self {
             run,
@@ -89,9 +88,7 @@ impl Bodies {
 }
 
 fn write(body: &mut [u8], at: usize, bytes: &[u8]) {
-    for (to, from) in body.iter_mut().skip(at).zip(bytes) {
-        *to = *from;
-    }
+    body[at..][..bytes.len()].copy_from_slice(bytes);
 }
 
 /// Over everything but itself.
@@ -172,53 +169,34 @@ impl Verdict {
 impl Ledger {
     /// Notes a message that was delivered.
     pub(super) fn enter(&mut self, seen: Option<Seen>) {
-        let Some(seen) = seen else {
-            self.damaged = self.damaged.saturating_add(1);
-            return;
-        };
-        if self.mark(seen) {
-            self.arrived = self.arrived.saturating_add(1);
-        } else {
-            self.duplicated = self.duplicated.saturating_add(1);
+        match seen.map(|seen| self.mark(seen)) {
+            Some(true) => self.arrived += 1,
+            Some(false) => self.duplicated += 1,
+            None => self.damaged += 1,
         }
     }
 
-    /// Notes a message that is on the queue when all is over. `Others::MayBeThere`: only a copy of one that arrived is wrong.
+    /// Notes a message that is on the queue when all is over. `Others::MayBeThere`: only a duplicate is wrong.
     pub(super) fn find_left(&mut self, seen: Option<Seen>, others: Others) {
-        match (seen, others) {
-            (Some(seen), Others::MayBeThere) => {
-                if self.has(seen) {
-                    self.duplicated = self.duplicated.saturating_add(1);
-                }
-            }
-            (None, Others::MayBeThere) => {}
-            (Some(seen), Others::AreWrong) => {
-                if self.mark(seen) {
-                    self.left = self.left.saturating_add(1);
-                } else {
-                    self.duplicated = self.duplicated.saturating_add(1);
-                }
-            }
-            (None, Others::AreWrong) => self.damaged = self.damaged.saturating_add(1),
+        match (seen.map(|seen| self.mark(seen)), others) {
+            (Some(false), _) => self.duplicated += 1,
+            (Some(true), Others::AreWrong) => self.left += 1,
+            (None, Others::AreWrong) => self.damaged += 1,
+            (Some(true) | None, Others::MayBeThere) => {}
         }
     }
 
     /// Returns whether it was not marked before.
     fn mark(&mut self, seen: Seen) -> bool {
-        let (page, word, bit) = place(seen);
+        let page = (seen.run, seen.producer, seen.number / PAGE_BITS);
         let words = self.pages.entry(page).or_default();
-        let Some(word) = words.get_mut(word) else {
-            return false;
-        };
-        let fresh = *word & bit == 0;
-        *word |= bit;
-        fresh
-    }
-
-    fn has(&self, seen: Seen) -> bool {
-        let (page, word, bit) = place(seen);
-        let word = self.pages.get(&page).and_then(|words| words.get(word));
-        word.is_some_and(|word| word & bit != 0)
+        let (word, bit) = (
+            (seen.number % PAGE_BITS / 64) as usize,
+            1 << (seen.number % 64),
+        );
+        let is_new = words[word] & bit == 0;
+        words[word] |= bit;
+        is_new
     }
 
     /// Messages that arrived, each counted once, damaged ones not at all.
@@ -244,14 +222,6 @@ pub(super) enum Others {
     MayBeThere,
     /// All that was put was to arrive.
     AreWrong,
-}
-
-/// The page, the word in it, and the bit in that.
-fn place(seen: Seen) -> (Page, usize, u64) {
-    let page = (seen.run, seen.producer, seen.number / PAGE_BITS);
-    let within = seen.number % PAGE_BITS;
-    let word = usize::try_from(within / 64).expect("less than eight");
-    (page, word, 1 << (within % 64))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
+use ferrymq_launcher::median;
 use serde::Serialize;
 
 use super::rows::{Bench, RETRY_SECONDS, Sample, name};
@@ -18,40 +19,31 @@ enum Wanted {
     AtMost(f64),
 }
 
-impl Wanted {
-    const fn of(row: ChannelRow) -> Self {
-        match row {
-            ChannelRow::Persistent => Self::AtLeast(0.40),
-            ChannelRow::Cpu => Self::AtMost(6.0),
-            ChannelRow::Distance => Self::AtLeast(0.80),
-            ChannelRow::Fast => Self::AtLeast(1.5),
-            ChannelRow::Quiet => Self::AtMost(5.0),
-            ChannelRow::Reconnect => Self::AtMost(RETRY_SECONDS + 1.0),
-            ChannelRow::Single => Self::AtLeast(0.35),
-            ChannelRow::Wan => Self::AtLeast(0.5),
-            ChannelRow::Slow => Self::AtMost(1.2),
-        }
-    }
-
-    fn is_reached(self, value: f64) -> bool {
-        match self {
-            Self::AtLeast(least) => value >= least,
-            Self::AtMost(most) => value <= most,
-        }
-    }
-}
-
-const fn what(row: ChannelRow) -> &'static str {
+/// What a row measures, and its target.
+const fn describe(row: ChannelRow) -> (&'static str, Wanted) {
+    use Wanted::{AtLeast, AtMost};
     match row {
-        ChannelRow::Persistent => "one channel, relative to local put and get",
-        ChannelRow::Cpu => "CPU of both MCAs, us per message",
-        ChannelRow::Distance => "200 ms round trip, relative to no delay",
-        ChannelRow::Fast => "fast non-persistent, relative to persistent",
-        ChannelRow::Quiet => "100 channels at 1 message/s each, % of a core",
-        ChannelRow::Reconnect => "first message after a link recovers, s",
-        ChannelRow::Single => "BATCHSZ(1) BATCHWND(1), relative to sequential puts",
-        ChannelRow::Wan => "50 ms round trip with defaults, relative to no delay",
-        ChannelRow::Slow => "1 MB over 128 kbit/s, relative to the link's time",
+        ChannelRow::Persistent => ("one channel, relative to local put and get", AtLeast(0.40)),
+        ChannelRow::Cpu => ("CPU of both MCAs, us per message", AtMost(6.0)),
+        ChannelRow::Distance => ("200 ms round trip, relative to no delay", AtLeast(0.80)),
+        ChannelRow::Fast => ("fast non-persistent, relative to persistent", AtLeast(1.5)),
+        ChannelRow::Quiet => ("100 channels at 1 message/s each, % of a core", AtMost(5.0)),
+        ChannelRow::Reconnect => (
+            "first message after a link recovers, s",
+            AtMost(RETRY_SECONDS + 1.0),
+        ),
+        ChannelRow::Single => (
+            "BATCHSZ(1) BATCHWND(1), relative to sequential puts",
+            AtLeast(0.35),
+        ),
+        ChannelRow::Wan => (
+            "50 ms round trip with defaults, relative to no delay",
+            AtLeast(0.5),
+        ),
+        ChannelRow::Slow => (
+            "1 MB over 128 kbit/s, relative to the link's time",
+            AtMost(1.2),
+        ),
     }
 }
 
@@ -75,25 +67,23 @@ struct ChannelReport {
     rows: Vec<Line>,
 }
 
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or_default()
-}
-
 impl Line {
     fn new(row: ChannelRow, samples: &[Sample]) -> Self {
-        let reached = median(samples.iter().map(|s| s.reached).collect());
+        let reached = median(samples.iter().map(|s| s.reached));
         let mut of: BTreeMap<_, Vec<f64>> = BTreeMap::new();
         for (name, value) in samples.iter().flat_map(|s| s.of.iter().copied()) {
             of.entry(name).or_default().push(value);
         }
-        let wanted = Wanted::of(row);
+        let (what, wanted) = describe(row);
         Self {
             row: name(row),
-            what: what(row),
+            what,
             wanted,
             reached,
-            is_reached: wanted.is_reached(reached),
+            is_reached: match wanted {
+                Wanted::AtLeast(least) => reached >= least,
+                Wanted::AtMost(most) => reached <= most,
+            },
             of: of.into_iter().map(|(n, v)| (n, median(v))).collect(),
         }
     }
@@ -129,12 +119,12 @@ pub(super) async fn run(
     rows.sort_unstable();
     rows.dedup();
     let mut samples: BTreeMap<ChannelRow, Vec<Sample>> = BTreeMap::new();
-    let bench = Bench::start(invocation, &args, &rows).await?;
+    let bench = Bench::start(&args, &rows).await?;
     for run in 1..=args.runs {
         for row in &rows {
             let remark = format!("run {run} of {}: {}", args.runs, name(*row));
             invocation.output.remark(&remark);
-            let sample = bench.measure(invocation, *row).await?;
+            let sample = Box::pin(bench.measure(*row)).await?;
             samples.entry(*row).or_default().push(sample);
         }
     }

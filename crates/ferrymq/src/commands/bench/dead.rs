@@ -1,25 +1,23 @@
 //! `ferrymq bench dead`: what messages that fail cost, beside messages that do not.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{
     MoveExpiry, MoveFilter, MoveMessagesRequest, ToOrigin, move_messages_request::To,
 };
-use ferrymq_client::{Client, Session, wire};
+use ferrymq_client::{Client, Session};
+use ferrymq_launcher::{float, median};
 use ferrymq_operations::Operations as _;
-use ferrymq_types::QueueName;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use serde::Serialize;
 
-use super::body::Run;
-use super::load::Load;
-use super::nodes::Group;
+use super::load::{Load, Workload};
+use super::nodes::{Nodes, depth, get, put};
 use super::report::{Latency, Tally};
-use super::rows::client;
-use super::{Workload, depth, run_tasks};
 use crate::cli::{BenchArgs, DeadBenchArgs};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -79,44 +77,14 @@ struct DeadReport {
     expiring_us: Option<Latency>,
 }
 
-pub(super) fn put(queue: &str, body: &Bytes, expiry: Option<Duration>) -> wire::PutRequest {
-    let tenths = |time: Duration| u32::try_from(time.as_millis() / 100).unwrap_or(u32::MAX);
-    wire::PutRequest {
-        queue: queue.to_owned(),
-        message: Some(wire::Message {
-            descriptor: Some(wire::MessageDescriptor {
-                persistence: wire::Persistence::Persistent.into(),
-                expiry: expiry.map(tenths),
-                ..wire::MessageDescriptor::default()
-            }),
-            data: body.clone(),
-        }),
-        ..wire::PutRequest::default()
-    }
-}
-
-pub(super) fn get(queue: &str, wait: Duration) -> wire::GetRequest {
-    wire::GetRequest {
-        queue: queue.to_owned(),
-        wait_ms: u32::try_from(wait.as_millis()).unwrap_or(u32::MAX),
-        ..wire::GetRequest::default()
-    }
-}
-
-/// Does something so many times, some of them at once.
-async fn each(count: u64, one: impl AsyncFn(u64) -> Result<(), Failure>) -> Result<(), Failure> {
-    each_of(count, WINDOW, one).await
-}
-
-async fn each_of(
+/// Calls `one` with each number below `count`, up to `window` calls at once.
+async fn each(
     count: u64,
     window: usize,
     one: impl AsyncFn(u64) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let all = stream::iter(0..count)
-        .map(|number| one(number))
-        .buffer_unordered(window);
-    all.try_collect().await
+    let all = stream::iter(0..count).map(|number| one(number));
+    all.buffer_unordered(window).try_collect().await
 }
 
 /// Gets a message in a unit of work and ends that; says which it was.
@@ -140,15 +108,6 @@ fn cause(number: u64) -> String {
     format!("no price for {}", String::from_iter(letters))
 }
 
-#[allow(clippy::cast_precision_loss, reason = "rates and shares, not sums")]
-fn per(amount: f64, count: u64) -> f64 {
-    amount / count.max(1) as f64
-}
-
-fn rate(count: u64, time: Duration) -> f64 {
-    1.0 / per(time.as_secs_f64(), count)
-}
-
 pub(super) async fn run(invocation: &mut Invocation, args: &DeadBenchArgs) -> Result<(), Failure> {
     let mut script = String::new();
     for queue in [COMMITTED, FAILED, DELAYED, EXPIRING, OTHER, PUT_GET] {
@@ -157,154 +116,118 @@ pub(super) async fn run(invocation: &mut Invocation, args: &DeadBenchArgs) -> Re
     script += &format!("DEFINE REDELIVERY('{FAILED}') MAXFAIL(1) DLQMODE(INDIVIDUAL)\n");
     let delay = DELAY.as_millis();
     script += &format!("DEFINE REDELIVERY('{DELAYED}') MAXFAIL(9) INITDELAY({delay})\n");
+    let nodes = Nodes::start(&args.dir, 1, &script)?;
+    let client = nodes.client(0).await?;
     let bench = Bench {
-        group: Group::start(&args.dir, 1, &script)?,
+        session: client.session().await?,
+        client,
+        nodes,
         body: Bytes::from(vec![b'x'; args.size]),
     };
-    let client = client(invocation, &bench.group.nodes[0]).await?;
-    let session = client.session().await?;
     let mut report = DeadReport {
         messages: args.messages,
         size: args.size,
         ..DeadReport::default()
     };
-    let progress = |invocation: &Invocation, what: &str| invocation.output.remark(what);
-    progress(invocation, "dead-lettering messages");
-    let filling = bench.deaths(&session, &mut report).await?;
-    progress(invocation, "listing dead-letter groups");
-    bench.groups(&client, &mut report).await?;
-    progress(invocation, "retrying dead letters");
-    bench.redrive(invocation, &client, &mut report).await?;
-    progress(invocation, "delaying redeliveries");
-    bench.delays(&session, &mut report).await?;
-    progress(invocation, "expiring messages");
-    let time = filling.saturating_mul(2).saturating_add(QUIET * 3);
-    bench.expiry(&client, &session, time, &mut report).await?;
+    invocation.output.remark("dead-lettering messages");
+    let filling = bench.deaths(&mut report).await?;
+    invocation.output.remark("listing dead-letter groups");
+    bench.groups(&mut report).await?;
+    invocation.output.remark("retrying dead letters");
+    bench.redrive(&mut report).await?;
+    invocation.output.remark("delaying redeliveries");
+    bench.delays(&mut report).await?;
+    invocation.output.remark("expiring messages");
+    bench.expiry(filling * 2 + QUIET * 3, &mut report).await?;
     drop(bench);
     print(invocation, &report)
 }
 
 struct Bench {
-    group: Group,
+    session: Session,
+    client: Client,
+    nodes: Nodes,
     body: Bytes,
 }
 
 impl Bench {
     fn cpu(&self) -> f64 {
-        self.group.nodes[0].cpu_seconds()
+        self.nodes[0].cpu_seconds()
     }
 
-    /// Commits and deaths; says how long it took to put the messages.
-    async fn deaths(
-        &self,
-        session: &Session,
-        report: &mut DeadReport,
-    ) -> Result<Duration, Failure> {
-        let began = Instant::now();
-        for queue in [COMMITTED, FAILED] {
-            each(report.messages, async |_| {
-                session.put(put(queue, &self.body, None), None).await?;
-                Ok(())
-            })
-            .await?;
-        }
+    async fn fill(&self, queue: &str, count: u64, expires: Option<Instant>) -> Result<(), Failure> {
+        each(count, WINDOW, async |_| {
+            let expiry = expires.map(|at| at.saturating_duration_since(Instant::now()));
+            self.session
+                .put(put(queue, &self.body, expiry), None)
+                .await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Commits and dead-letters messages. Returns how long it took to fill a queue.
+    async fn deaths(&self, report: &mut DeadReport) -> Result<Duration, Failure> {
+        let (began, count, session) = (Instant::now(), report.messages, &self.session);
+        self.fill(COMMITTED, count, None).await?;
+        self.fill(FAILED, count, None).await?;
         let filling = began.elapsed() / 2;
+        let commit = async |_| unit(session, COMMITTED, None).await.map(drop);
+        let fail = async |number| unit(session, FAILED, Some(&cause(number))).await.map(drop);
         let before = self.cpu();
-        each(report.messages, async |_| {
-            unit(session, COMMITTED, None).await.map(drop)
-        })
-        .await?;
+        each(count, WINDOW, commit).await?;
         let between = self.cpu();
-        each(report.messages, async |number| {
-            unit(session, FAILED, Some(&cause(number))).await.map(drop)
-        })
-        .await?;
-        report.commit_us = per((between - before) * 1e6, report.messages);
-        report.death_us = per((self.cpu() - between) * 1e6, report.messages);
+        each(count, WINDOW, fail).await?;
+        report.commit_us = (between - before) * 1e6 / float(count);
+        report.death_us = (self.cpu() - between) * 1e6 / float(count);
         report.death_to_commit = report.death_us / report.commit_us;
         Ok(filling)
     }
 
-    async fn groups(&self, client: &Client, report: &mut DeadReport) -> Result<(), Failure> {
+    async fn groups(&self, report: &mut DeadReport) -> Result<(), Failure> {
         let mut times = Vec::new();
         for _ in 0..5 {
             let began = Instant::now();
-            report.groups = client.admin().groups("").await?.len();
+            report.groups = self.client.admin().groups("").await?.len();
             times.push(began.elapsed().as_secs_f64() * 1e3);
         }
-        times.sort_by(f64::total_cmp);
-        report.groups_ms = times.get(2).copied().unwrap_or_default();
+        report.groups_ms = median(times);
         Ok(())
     }
 
-    async fn redrive(
-        &self,
-        invocation: &mut Invocation,
-        client: &Client,
-        report: &mut DeadReport,
-    ) -> Result<(), Failure> {
+    async fn redrive(&self, report: &mut DeadReport) -> Result<(), Failure> {
         let request = MoveMessagesRequest {
-            queue_manager: String::new(),
             queue: DEAD.to_owned(),
             to: Some(To::Origin(ToOrigin {})),
             filter: Some(MoveFilter::default()),
-            limit: None,
-            rate: None,
-            dry_run: false,
             expiry: MoveExpiry::Remaining.into(),
             ..MoveMessagesRequest::default()
         };
         let began = Instant::now();
-        let mut answers = client.admin().stream(request).await?;
+        let mut answers = self.client.admin().stream(request).await?;
         let mut moved = 0;
         while let Some(answer) = answers.next().await? {
             moved = answer.moved;
         }
-        report.redrive_rate = rate(moved, began.elapsed());
-        let args = BenchArgs {
-            queue: QueueName::new(PUT_GET).map_err(|e| Failure::System(e.to_string()))?,
-            clients: 1,
-            queues: 1,
-            size: report.size,
-            messages: report.messages,
-            duration: None,
-            rate: None,
-            window: 64,
-            persistent: true,
-            nonpersistent: false,
-            syncpoint: None,
-            keys: None,
-            idle: Duration::from_secs(10),
-            verify: false,
-            csv: false,
-        };
-        let load = Arc::new(Load::new(args, false, String::new(), Run::begin()?));
-        let clients = vec![
-            self::client(invocation, &self.group.nodes[0]).await?,
-            self::client(invocation, &self.group.nodes[0]).await?,
-        ];
-        let tally = run_tasks(&load, Workload::PutGet, clients).await?;
-        report.put_get_rate = rate(tally.messages, load.took());
+        report.redrive_rate = float(moved) / began.elapsed().as_secs_f64();
+        let clients = vec![self.nodes.client(0).await?, self.nodes.client(0).await?];
+        let args = BenchArgs::of(PUT_GET, report.size, report.messages);
+        let load = Load::begin(args, Workload::PutGet, String::new())?;
+        report.put_get_rate = load.report(load.run(clients).await?, 0.0).rate;
         report.redrive_to_put_get = report.redrive_rate / report.put_get_rate;
         Ok(())
     }
 
-    async fn delays(&self, session: &Session, report: &mut DeadReport) -> Result<(), Failure> {
+    async fn delays(&self, report: &mut DeadReport) -> Result<(), Failure> {
         let count = report.messages.min(DELAYED_MAX);
-        each(count, async |_| {
-            session.put(put(DELAYED, &self.body, None), None).await?;
-            Ok(())
-        })
-        .await?;
+        self.fill(DELAYED, count, None).await?;
         let failed: Mutex<HashMap<Bytes, Instant>> = Mutex::default();
         let began = Instant::now();
         // They fail at a steady pace, and so they are due.
-        each_of(count, DELAYED_WINDOW, async |number| {
-            let turn = DELAYED_PACE.saturating_mul(u32::try_from(number).unwrap_or(u32::MAX));
-            tokio::time::sleep_until((began + turn).into()).await;
-            let id = unit(session, DELAYED, Some("later")).await?;
-            let mut failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
-            failed.insert(id, Instant::now());
+        each(count, DELAYED_WINDOW, async |number| {
+            tokio::time::sleep_until((began + DELAYED_PACE.mul_f64(float(number))).into()).await;
+            let id = unit(&self.session, DELAYED, Some("later")).await?;
+            failed.lock().insert(id, Instant::now());
             Ok(())
         })
         .await?;
@@ -315,78 +238,52 @@ impl Bench {
         if !quiet.is_zero() {
             report.waiting_cpu_percent = (self.cpu() - before) / quiet.as_secs_f64() * 100.0;
         }
-        let tally = Mutex::new((Tally::default(), None, Instant::now()));
-        each_of(count, DELAYED_WINDOW, async |_| {
-            let got = session.get(get(DELAYED, DELAY * 2), None).await?;
-            let now = Instant::now();
+        let (tally, first) = (Mutex::new(Tally::default()), OnceLock::new());
+        each(count, DELAYED_WINDOW, async |_| {
+            let got = self.session.get(get(DELAYED, DELAY * 2), None).await?;
+            first.get_or_init(Instant::now);
             let id = got.and_then(|m| m.descriptor).map(|d| d.message_id);
-            let failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
-            let at = id.and_then(|id| failed.get(&id).copied());
+            let at = id.and_then(|id| failed.lock().get(&id).copied());
             let at = at.ok_or_else(|| Failure::System("a message was not redelivered".into()))?;
-            let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
-            // The answer came a moment after its time began: one may seem to be early.
-            tally
-                .0
-                .took(now.saturating_duration_since(at).saturating_sub(DELAY));
-            tally.0.messages = tally.0.messages.saturating_add(1);
-            tally.1.get_or_insert(now);
-            tally.2 = now;
+            // The delay began a moment before the rollback was answered, so a message may seem early.
+            tally.lock().took(at.elapsed().saturating_sub(DELAY));
             Ok(())
         })
         .await?;
-        let (tally, first, last) = tally.into_inner().unwrap_or_else(PoisonError::into_inner);
-        report.delayed = tally.messages;
-        let span = first.map_or(Duration::ZERO, |first| last.duration_since(first));
-        report.due_rate = rate(tally.messages, span);
-        report.lateness_us = Latency::of(&tally);
+        report.delayed = count;
+        report.due_rate = float(count) / first.get_or_init(Instant::now).elapsed().as_secs_f64();
+        report.lateness_us = Latency::of(&tally.lock());
         Ok(())
     }
 
     /// Messages that all expire at one time, `time` from now.
-    async fn expiry(
-        &self,
-        client: &Client,
-        session: &Session,
-        time: Duration,
-        report: &mut DeadReport,
-    ) -> Result<(), Failure> {
+    async fn expiry(&self, time: Duration, report: &mut DeadReport) -> Result<(), Failure> {
         let end = Instant::now() + time;
-        each(report.messages, async |_| {
-            let left = end.saturating_duration_since(Instant::now());
-            session
-                .put(put(EXPIRING, &self.body, Some(left)), None)
-                .await?;
-            Ok(())
-        })
-        .await?;
-        let quiet = end
-            .saturating_duration_since(Instant::now())
-            .saturating_sub(QUIET);
-        tokio::time::sleep(quiet).await;
-        let before = self.one_by_one(session, end).await?;
-        report.quiet_us = Latency::of(&before);
-        let mut during = Tally::default();
+        self.fill(EXPIRING, report.messages, Some(end)).await?;
+        tokio::time::sleep_until((end - QUIET).into()).await;
+        let (mut before, mut during) = (Tally::default(), Tally::default());
+        self.one_by_one(end, &mut before).await?;
         loop {
-            during.add(&self.one_by_one(session, Instant::now() + QUIET / 5).await?);
-            if depth(client, EXPIRING).await? == 0 || end.elapsed() > QUIET * 60 {
+            self.one_by_one(Instant::now() + QUIET / 5, &mut during)
+                .await?;
+            if depth(&self.client, EXPIRING).await? == 0 || end.elapsed() > QUIET * 60 {
                 break;
             }
         }
+        report.quiet_us = Latency::of(&before);
         report.expiring_us = Latency::of(&during);
         Ok(())
     }
 
     /// Puts and gets one message after another.
-    async fn one_by_one(&self, session: &Session, end: Instant) -> Result<Tally, Failure> {
-        let mut tally = Tally::default();
+    async fn one_by_one(&self, end: Instant, tally: &mut Tally) -> Result<(), Failure> {
         while Instant::now() < end {
             let began = Instant::now();
-            session.put(put(OTHER, &self.body, None), None).await?;
-            session.get(get(OTHER, Duration::ZERO), None).await?;
+            self.session.put(put(OTHER, &self.body, None), None).await?;
+            self.session.get(get(OTHER, Duration::ZERO), None).await?;
             tally.took(began.elapsed());
-            tally.messages = tally.messages.saturating_add(1);
         }
-        Ok(tally)
+        Ok(())
     }
 }
 

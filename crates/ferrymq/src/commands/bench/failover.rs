@@ -5,15 +5,16 @@ use std::time::{Duration, Instant};
 use ferrymq_client::{
     CcdtSource, Connection, ConnectionError, ConnectionOptions, Put, QueueManagerSelector, Route,
 };
+use ferrymq_launcher::{CHANNEL, Node, PATIENCE, float, median};
 use futures::{StreamExt as _, TryStreamExt as _};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::nodes::{CONNECTIONS, Group, Node, system};
+use super::nodes::{Nodes, system};
 use crate::cli::FailoverBenchArgs;
-use crate::context::{Environment, resolve};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 
@@ -33,10 +34,10 @@ struct Measurement {
 }
 
 impl Measurement {
-    fn time(name: &str, time: Duration, target: f64, detail: String) -> Self {
-        let value = time.as_secs_f64() * 1000.0;
+    fn time(name: String, seconds: f64, target: f64, detail: String) -> Self {
+        let value = seconds * 1000.0;
         Self {
-            name: name.to_owned(),
+            name,
             value,
             unit: "ms",
             target,
@@ -52,32 +53,21 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     getrlimit(Resource::RLIMIT_NOFILE)
         .and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard))
-        .map_err(|error| system("raise the limit of open files", &error))?;
-    let group = Group::start(&args.dir, 4, "DEFINE QLOCAL(BENCH) DEFPSIST(YES)\n")?;
-    let (third, fourth) = (&group.nodes[2], &group.nodes[3]);
-    let mut results = vec![resolution(&group).await?];
-    results.push(first_put(&group, third, Signal::SIGSTOP, 3000.0).await?);
-    third.signal(Signal::SIGCONT)?;
-    results.push(first_put(&group, third, Signal::SIGKILL, 1000.0).await?);
-    results.push(spread(&group, fourth, args.clients).await?);
+        .map_err(|error| system("raise the limit of open files", error))?;
+    let nodes = Nodes::start(&args.dir, 4, "DEFINE QLOCAL(BENCH) DEFPSIST(YES)\n")?;
+    let mut results = vec![resolution(&nodes).await?];
+    results.push(first_put(&nodes, 2, Signal::SIGSTOP, 3000.0).await?);
+    send_signal(&nodes[2], Signal::SIGCONT)?;
+    results.push(first_put(&nodes, 2, Signal::SIGKILL, 1000.0).await?);
+    results.push(spread(&nodes, 3, args.clients).await?);
     if !invocation.output.is_text() {
         return invocation.output.document(&results);
     }
-    let row = |Measurement {
-                   name,
-                   value,
-                   unit,
-                   target,
-                   met,
-                   detail,
-               }| {
-        let verdict = if met { "met" } else { "missed" };
-        vec![
-            name,
-            format!("{value:.1} {unit}"),
-            format!("< {target} {unit}: {verdict}"),
-            detail,
-        ]
+    let row = |it: Measurement| {
+        let verdict = if it.met { "met" } else { "missed" };
+        let result = format!("{:.1} {}", it.value, it.unit);
+        let target = format!("< {} {}: {verdict}", it.target, it.unit);
+        vec![it.name, result, target, it.detail]
     };
     let rows: Vec<_> = results.into_iter().map(row).collect();
     invocation
@@ -85,10 +75,15 @@ pub(super) async fn run(
         .table(&["MEASUREMENT", "RESULT", "TARGET", "DETAIL"], &rows)
 }
 
+fn send_signal(node: &Node, signal: Signal) -> Result<(), Failure> {
+    let process = Pid::from_raw(node.process().id().cast_signed());
+    kill(process, signal).map_err(|error| system("signal a node", error))
+}
+
 fn entry(node: &Node, weight: u32) -> Value {
-    let (host, port) = node.server.address.rsplit_once(':').unwrap_or_default();
+    let (host, port) = node.address.rsplit_once(':').unwrap_or_default();
     json!({
-        "name": CONNECTIONS,
+        "name": CHANNEL,
         "type": "clientConnection",
         "clientConnection": {"connection": [{"host": host, "port": port.parse::<u16>().ok()}]},
         "connectionManagement": {"clientWeight": weight, "affinity": "none"},
@@ -96,31 +91,25 @@ fn entry(node: &Node, weight: u32) -> Value {
     })
 }
 
-fn table(group: &Group, entries: &[Value]) -> Result<CcdtSource, Failure> {
-    let path = group.file("ccdt.json");
+fn table(nodes: &Nodes, entries: &[Value]) -> Result<CcdtSource, Failure> {
+    let path = nodes.path("ccdt.json");
     std::fs::write(&path, json!({"channel": entries}).to_string())
-        .map_err(|error| system("write the CCDT", &error))?;
+        .map_err(|error| system("write the CCDT", error))?;
     Ok(CcdtSource::file(path))
 }
 
 /// Default options with a table that sends every client to `victim` first.
-fn options(group: &Group, victim: &Node) -> Result<ConnectionOptions, Failure> {
-    let mut entries = vec![entry(victim, 0)];
-    entries.extend(
-        group
-            .nodes
-            .iter()
-            .zip(WEIGHTS)
-            .map(|(node, weight)| entry(node, weight)),
-    );
-    let mut options = resolve(&victim.options, &Environment::of(|_| None))?.options;
-    options.route = Route::Ccdt(table(group, &entries)?);
+fn options(nodes: &Nodes, victim: usize) -> Result<ConnectionOptions, Failure> {
+    let entries = [(victim, 0), (0, WEIGHTS[0]), (1, WEIGHTS[1])];
+    let entries = entries.map(|(node, weight)| entry(&nodes[node], weight));
+    let mut options = nodes.options(victim)?;
+    options.route = Route::Ccdt(table(nodes, &entries)?);
     Ok(options)
 }
 
 /// The worst case: all entries are in one weighted group. The check for a changed file is included.
-async fn resolution(group: &Group) -> Result<Measurement, Failure> {
-    let source = table(group, &vec![entry(&group.nodes[0], 1); TABLE_ENTRIES])?;
+async fn resolution(nodes: &Nodes) -> Result<Measurement, Failure> {
+    let source = table(nodes, &vec![entry(&nodes[0], 1); TABLE_ENTRIES])?;
     let mut times = Vec::new();
     for _ in 0..100 {
         let started = Instant::now();
@@ -132,32 +121,26 @@ async fn resolution(group: &Group) -> Result<Measurement, Failure> {
         times.push(started.elapsed());
     }
     let detail = format!("median; the first load took {:.0?}", times.remove(0));
-    times.sort();
-    Ok(Measurement::time(
-        &format!("resolve among {TABLE_ENTRIES} entries"),
-        times[times.len() / 2],
-        10.0,
-        detail,
-    ))
+    let name = format!("resolve among {TABLE_ENTRIES} entries");
+    let seconds = median(times.iter().map(Duration::as_secs_f64));
+    Ok(Measurement::time(name, seconds, 10.0, detail))
 }
 
 async fn first_put(
-    group: &Group,
-    victim: &Node,
+    nodes: &Nodes,
+    victim: usize,
     signal: Signal,
     target: f64,
 ) -> Result<Measurement, Failure> {
-    let connection = Connection::connect(options(group, victim)?).await?;
+    let connection = Connection::connect(options(nodes, victim)?).await?;
     let put = || connection.put(Put::queue("BENCH").text("failover"));
     let before = put().await?.queue_manager;
-    if connection.client().await?.address() != victim.server.address {
-        return Err(system(
-            "connect",
-            &"the first node was too slow; is the machine overloaded?",
-        ));
+    if connection.client().await?.address() != nodes[victim].address {
+        let cause = "the first node was too slow; is the machine overloaded?";
+        return Err(system("connect", cause));
     }
     let (started, mut in_doubt) = (Instant::now(), 0);
-    victim.signal(signal)?;
+    send_signal(&nodes[victim], signal)?;
     loop {
         match put().await {
             Ok(receipt) if receipt.queue_manager != before => break,
@@ -166,64 +149,44 @@ async fn first_put(
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(Measurement::time(
-        &format!("first put after {signal}"),
-        started.elapsed(),
-        target,
-        format!("{in_doubt} in doubt"),
-    ))
+    let (name, seconds) = (
+        format!("first put after {signal}"),
+        started.elapsed().as_secs_f64(),
+    );
+    let detail = format!("{in_doubt} in doubt");
+    Ok(Measurement::time(name, seconds, target, detail))
 }
 
-async fn spread(group: &Group, victim: &Node, clients: u32) -> Result<Measurement, Failure> {
-    let options = options(group, victim)?;
+async fn spread(nodes: &Nodes, victim: usize, clients: u32) -> Result<Measurement, Failure> {
+    let options = options(nodes, victim)?;
     let connecting =
         futures::stream::iter(0..clients).map(|_| Connection::connect(options.clone()));
     let mut connections: Vec<Connection> = connecting.buffer_unordered(8).try_collect().await?;
-    let on = |connection: &Connection, number: usize| {
-        connection.queue_manager() == Some(format!("QM{number}"))
-    };
-    connections.retain(|connection| on(connection, 4));
-    let started = Instant::now();
-    victim.signal(Signal::SIGKILL)?;
+    let is_on = |it: &Connection, name: &str| it.queue_manager().as_deref() == Some(name);
+    connections.retain(|it| is_on(it, &nodes[victim].qmgrs[0]));
+    let (total, started) = (connections.len(), Instant::now());
+    send_signal(&nodes[victim], Signal::SIGKILL)?;
     let counts = loop {
-        let counts = [1, 2].map(|number| {
-            connections
-                .iter()
-                .filter(|connection| on(connection, number))
-                .count()
-        });
-        if counts.iter().sum::<usize>() == connections.len() {
+        let count = |name| connections.iter().filter(|it| is_on(it, name)).count();
+        let counts = [count("QM1"), count("QM2")];
+        if counts.iter().sum::<usize>() == total {
             break counts;
         }
-        if started.elapsed() > Duration::from_secs(120) {
-            return Err(system(
-                "reconnect",
-                &format!(
-                    "only {counts:?} of {} clients reconnected",
-                    connections.len()
-                ),
-            ));
+        if started.elapsed() > PATIENCE {
+            let cause = format!("only {counts:?} of {total} clients reconnected");
+            return Err(system("reconnect", cause));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
-    let per_weight = connections.len() as f64 / f64::from(WEIGHTS.iter().sum::<u32>());
-    let deviation = |(count, weight): (usize, u32)| {
-        (count as f64 / (per_weight * f64::from(weight)) - 1.0).abs() * 100.0
-    };
-    let value = counts
-        .into_iter()
-        .zip(WEIGHTS)
-        .map(deviation)
-        .fold(0.0, f64::max);
+    let per_weight = float(total) / f64::from(WEIGHTS.iter().sum::<u32>());
+    let deviation = |n: usize| (float(counts[n]) / (per_weight * float(WEIGHTS[n])) - 1.0).abs();
+    let value = deviation(0).max(deviation(1)) * 100.0;
     Ok(Measurement {
-        name: format!(
-            "deviation of {} clients from the weights",
-            connections.len()
-        ),
+        name: format!("deviation of {total} clients from the weights"),
         value,
         unit: "%",
         target: 10.0,
-        met: !connections.is_empty() && value < 10.0,
+        met: total > 0 && value < 10.0,
         detail: format!(
             "{counts:?} for weights {WEIGHTS:?}, reconnected in {:.1?}",
             started.elapsed()

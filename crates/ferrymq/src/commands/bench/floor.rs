@@ -3,11 +3,12 @@
 //! load runs against both, and does nothing else of a queue manager's work: what it reaches is what wire and disk allow.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_proto::v1::messaging_server::{Messaging, MessagingServer};
@@ -15,12 +16,14 @@ use ferrymq_proto::v1::session_answer::Answer;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{self, SessionAnswer, SessionCall, SessionRequest, SessionResponse};
 use ferrymq_tls::{ClientVerification, RevocationPolicy, TlsFiles, TlsReloader};
-use ferrymq_transport::{Listener, ListenerSecurity, ServerLimits, server_builder};
+use ferrymq_transport::{Listener, ListenerSecurity, ServerLimits, listener_server};
+use ferrymq_types::ReasonCode;
 use futures::{Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::nodes::system;
 use crate::cli::{FloorArgs, GlobalOptions};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -44,38 +47,35 @@ struct Peer {
 type Arrived = (Arc<Peer>, Vec<SessionCall>);
 
 pub(crate) async fn run(invocation: &mut Invocation, args: FloorArgs) -> Result<(), Failure> {
-    let system = |what: &str, error: &dyn std::fmt::Display| {
-        Failure::System(format!("cannot {what}: {error}"))
-    };
-    let log = Log::create(&args.file, args.length).map_err(|e| system("write the file", &e))?;
+    let log = Log::create(&args.file, args.length).map_err(|e| system("write the file", e))?;
     let (arrivals, arrived) = std::sync::mpsc::channel();
     let mut writer = Writer::new(log, args.backlog.unwrap_or(usize::MAX));
     let ended = std::thread::Builder::new()
         .name("floor".to_owned())
         .spawn(move || writer.run(&arrived))
-        .map_err(|e| system("start a thread", &e))?;
+        .map_err(|e| system("start a thread", e))?;
     let address = ([127, 0, 0, 1], args.port).into();
     let limits = ServerLimits::default();
     let security = security(&invocation.options)?;
     let listener = Listener::bind(address, security, limits.clone());
-    let listener = listener.map_err(|e| system("listen", &e))?;
+    let listener = listener.map_err(|e| system("listen", e))?;
     let output = &mut invocation.output;
     output.line(&format!("listening on {}", listener.local_addr()))?;
     output.flush()?;
     let service = Floor {
         arrivals,
-        peers: std::sync::atomic::AtomicU64::new(0),
+        peers: AtomicU64::new(0),
     };
     let longest = ferrymq_types::MESSAGE_LENGTH_MAX as usize * 2;
     let service = MessagingServer::new(service)
         .max_decoding_message_size(longest)
         .max_encoding_message_size(longest);
-    let handle = listener.start(server_builder(&limits).add_service(service));
+    let handle = listener.start(listener_server(&limits).add_service(service));
     // Until it is interrupted, or the disk fails.
     let wrong = tokio::task::spawn_blocking(move || ended.join()).await;
-    handle.stop().await.map_err(|e| system("stop", &e))?;
+    handle.stop().await.map_err(|e| system("stop", e))?;
     match wrong {
-        Ok(Ok(Err(error))) => Err(system("write the file", &error)),
+        Ok(Ok(Err(error))) => Err(system("write the file", error)),
         _ => Ok(()),
     }
 }
@@ -112,12 +112,7 @@ struct Log {
 
 impl Log {
     fn create(path: &Path, length: usize) -> std::io::Result<Self> {
-        let options = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .clone();
-        let file = options.open(path)?;
+        let file = File::create(path)?;
         let length = length.next_multiple_of(BLOCK).max(16 * 1024 * 1024);
         // A file that grows costs more for each sync than one that was written before.
         let zeros = vec![0; 64 * 1024];
@@ -158,6 +153,14 @@ struct Queue {
     messages: VecDeque<v1::Message>,
     bytes: usize,
     consumers: Vec<Consumer>,
+}
+
+fn failure(reason: ReasonCode) -> Answer {
+    Answer::Error(v1::Error {
+        completion_code: 2,
+        reason: reason.get(),
+        ..v1::Error::default()
+    })
 }
 
 fn is_persistent(message: &v1::Message) -> bool {
@@ -280,25 +283,12 @@ impl Writer {
                 self.credit(peer, credit.consumer, credit.credit);
                 None
             }
-            Call::Back(_)
-            | Call::Get(_)
-            | Call::Open(_)
-            | Call::Close(_)
-            | Call::Browse(_)
-            | Call::Unlock(_)
-            | Call::Inquire(_)
-            | Call::Subscribe(_)
-            | Call::RequestPublications(_)
-            | Call::Set(_) => Some(Answer::Error(v1::Error {
-                completion_code: 2,
-                reason: ferrymq_types::ReasonCode::OPTIONS_ERROR.get(),
-                ..v1::Error::default()
-            })),
             Call::Cancel(cancel) => {
                 self.cancel(peer, cancel.call_id);
                 None
             }
             Call::Chunk(_) => None,
+            _ => Some(failure(ReasonCode::OPTIONS_ERROR)),
         }
     }
 
@@ -358,12 +348,7 @@ impl Writer {
             let others = |c: &Consumer| c.call_id != call_id || c.peer.number != peer.number;
             queue.consumers.retain(others);
         }
-        let end = v1::Error {
-            completion_code: 2,
-            reason: ferrymq_types::ReasonCode::NO_MSG_AVAILABLE.get(),
-            ..v1::Error::default()
-        };
-        self.answer(peer, call_id, Answer::Error(end));
+        self.answer(peer, call_id, failure(ReasonCode::NO_MSG_AVAILABLE));
     }
 
     /// Adds an answer to the frame of its connection; puts with consecutive ids are one.
@@ -442,7 +427,7 @@ impl Queue {
 
 struct Floor {
     arrivals: std::sync::mpsc::Sender<Arrived>,
-    peers: std::sync::atomic::AtomicU64,
+    peers: AtomicU64,
 }
 
 fn not_here<T>() -> Result<T, Status> {
@@ -507,9 +492,7 @@ impl Messaging for Floor {
         request: Request<Streaming<SessionRequest>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let (frames, receiver) = mpsc::unbounded_channel();
-        let number = self
-            .peers
-            .fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let number = self.peers.fetch_add(1, Ordering::Relaxed);
         let peer = Arc::new(Peer { number, frames });
         let arrivals = self.arrivals.clone();
         let mut requests = request.into_inner();

@@ -2,33 +2,48 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::{
     Answer, Client, ClientError, ConsumeMode, Consumer, Delivered, Session, wire,
 };
-use ferrymq_types::{MessageId, UnitOfWorkId};
+use ferrymq_launcher::float;
+use ferrymq_types::{MessageId, MessageType};
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::body::{self, Bodies, Ledger, Run};
+use super::body::{self, Bodies, Ledger, Others, Run, Seen};
 use super::pacer::{Pacer, collect_during};
-use super::report::Tally;
+use super::queues;
+use super::report::{Latency, Report, Tally};
 use crate::cli::BenchArgs;
 use crate::failure::Failure;
 use crate::invocation::fresh_unit_of_work_id;
 
+/// Messages of each queue that are checked after the load.
+const LEFT_MAX: u32 = 1000;
+
 /// Settlements of a consumer whose answers are not waited for yet.
 const SETTLING_MAX: usize = 64;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Workload {
+    Put,
+    Get,
+    PutGet,
+    RoundTrip,
+}
 
 /// What all tasks of a load know.
 #[derive(Debug)]
 pub(super) struct Load {
-    pub(super) args: BenchArgs,
-    gets_only: bool,
+    args: BenchArgs,
+    workload: Workload,
     queue_manager: String,
     run: Run,
     /// Messages that are to arrive; not known before all are put.
@@ -42,21 +57,6 @@ pub(super) struct Load {
     finished: AtomicU64,
     /// All have arrived, or no more come.
     over: CancellationToken,
-}
-
-/// What one task saw.
-#[derive(Debug, Default)]
-pub(super) struct Seen {
-    pub(super) tally: Tally,
-    /// Messages that it put and that are to arrive.
-    pub(super) sent: u64,
-}
-
-impl Seen {
-    pub(super) fn add(&mut self, other: &Self) {
-        self.tally.add(&other.tally);
-        self.sent = self.sent.saturating_add(other.sent);
-    }
 }
 
 /// Puts whose answers are not here yet: one, or a unit of work.
@@ -95,7 +95,7 @@ impl Outcome {
     fn count(self, tally: &mut Tally) -> Result<(), ClientError> {
         match self.0 {
             Ok((messages, latency)) => {
-                tally.messages = tally.messages.saturating_add(messages);
+                tally.messages += messages;
                 tally.took(latency);
                 Ok(())
             }
@@ -112,102 +112,154 @@ impl Outcome {
 }
 
 impl Load {
-    pub(super) fn new(args: BenchArgs, gets_only: bool, queue_manager: String, run: Run) -> Self {
-        let expected = if gets_only {
-            args.messages.saturating_mul(u64::from(args.clients))
-        } else {
-            u64::MAX
+    /// Starts the clock.
+    pub(super) fn begin(
+        args: BenchArgs,
+        workload: Workload,
+        queue_manager: String,
+    ) -> Result<Arc<Self>, Failure> {
+        let expected = match workload {
+            Workload::Get => args.messages.saturating_mul(u64::from(args.clients)),
+            _ => u64::MAX,
         };
-        Self {
+        Ok(Arc::new(Self {
             args,
-            gets_only,
+            workload,
             queue_manager,
-            run,
+            run: Run::begin()?,
             expected: AtomicU64::new(expected),
             keyed: AtomicU64::new(0),
             ledger: Mutex::default(),
             last_sign: AtomicU64::new(0),
             finished: AtomicU64::new(0),
             over: CancellationToken::new(),
+        }))
+    }
+
+    /// Runs a task on each connection: first the producers or requesters, then the consumers or responders.
+    pub(super) async fn run(self: &Arc<Self>, clients: Vec<Client>) -> Result<Tally, Failure> {
+        let (mut producers, mut consumers) = (JoinSet::new(), JoinSet::new());
+        let is_round_trip = self.workload == Workload::RoundTrip;
+        let mut clients = clients.into_iter();
+        if self.workload != Workload::Get {
+            for (index, client) in (0..self.args.clients).zip(&mut clients) {
+                let load = self.clone();
+                match is_round_trip {
+                    true => producers.spawn(async move { load.request(client, index).await }),
+                    false => producers.spawn(async move { load.produce(client, index).await }),
+                };
+            }
+        }
+        for (index, client) in (0..).zip(clients) {
+            let load = self.clone();
+            match is_round_trip {
+                true => consumers.spawn(async move { load.respond(client, index).await }),
+                false => consumers.spawn(async move { load.consume(client, index).await }),
+            };
+        }
+        let produced = sum(producers).await?;
+        if self.workload != Workload::Get {
+            self.expected.store(produced.sent, Ordering::Release);
+        }
+        self.enter(&[]);
+        if is_round_trip {
+            // Every request has had its reply, or will have none.
+            self.over.cancel();
+        }
+        let mut consumed = tokio::select! {
+            consumed = sum(consumers) => consumed?,
+            never = self.end_when_idle() => match never {},
+        };
+        Ok(match self.workload {
+            Workload::Put | Workload::RoundTrip => produced,
+            // A message counts when it has arrived.
+            Workload::Get | Workload::PutGet => {
+                consumed.add_errors(&produced);
+                consumed
+            }
+        })
+    }
+
+    /// Enters the messages that are left on the queues into the ledger: duplicates, and those that were never delivered.
+    pub(super) async fn check_queues(&self, client: &Client) -> Result<(), Failure> {
+        let others = match self.workload {
+            Workload::Put | Workload::Get => Others::MayBeThere,
+            Workload::PutGet | Workload::RoundTrip => Others::AreWrong,
+        };
+        for queue in queues::names(&self.args, self.workload == Workload::RoundTrip) {
+            for message in queues::browse(client, &self.queue_manager, &queue, LEFT_MAX).await? {
+                self.ledger
+                    .lock()
+                    .find_left(self.read(&message.data), others);
+            }
+        }
+        Ok(())
+    }
+
+    /// `cpu` is the time that this process spent on the load, in seconds.
+    pub(super) fn report(&self, tally: Tally, cpu: f64) -> Report {
+        let (args, ledger, messages) = (&self.args, self.ledger.lock(), float(tally.messages));
+        let seconds = Duration::from_nanos(self.finished.load(Ordering::Acquire)).as_secs_f64();
+        let expected = (self.workload != Workload::Put).then(|| self.expected());
+        Report {
+            workload: format!("{:?}", self.workload).to_lowercase(),
+            clients: args.clients,
+            queues: args.queues,
+            size: args.size,
+            window: args.window,
+            persistent: !args.nonpersistent,
+            syncpoint: args.syncpoint.unwrap_or(0),
+            messages: tally.messages,
+            seconds,
+            rate: messages / seconds,
+            megabytes_per_second: messages * float(args.size) / seconds / 1e6,
+            cpu_us_per_message: cpu / messages.max(1.0) * 1e6,
+            latency_us: Latency::of(&tally),
+            missing: expected.unwrap_or(0).saturating_sub(ledger.arrived()),
+            verified: expected.filter(|_| args.verify).map(|n| ledger.verdict(n)),
+            errors: tally.errors,
+            first_error: tally.first_error,
         }
     }
 
-    pub(super) fn expected(&self) -> u64 {
+    fn expected(&self) -> u64 {
         self.expected.load(Ordering::Acquire)
     }
 
-    pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        // Nothing that is done under the lock leaves a ledger half written.
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Nanoseconds since the run began.
-    fn now(&self) -> u64 {
-        u64::try_from(self.run.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
-    }
-
-    /// How long the work took, without the looking afterwards.
-    pub(super) fn took(&self) -> Duration {
-        Duration::from_nanos(self.finished.load(Ordering::Acquire))
-    }
-
     fn finish(&self) {
-        self.finished.fetch_max(self.now(), Ordering::AcqRel);
-    }
-
-    /// No more are put: whoever waits for more than have been put waits for nothing.
-    pub(super) fn all_are_produced(&self, sent: u64) {
-        if self.expected() == u64::MAX {
-            self.expected.store(sent, Ordering::Release);
-        }
-        self.last_sign.fetch_max(self.now(), Ordering::AcqRel);
-        self.end_if_all_arrived(self.ledger().arrived());
-    }
-
-    /// Nobody waits for more.
-    pub(super) fn end(&self) {
-        self.over.cancel();
+        self.finished
+            .fetch_max(self.run.nanoseconds(), Ordering::AcqRel);
     }
 
     /// Ends the load when nothing arrives any more; a message that was lost would be waited for without end.
-    pub(super) async fn end_when_idle(&self) -> Infallible {
+    async fn end_when_idle(&self) -> Infallible {
         loop {
             let last = Duration::from_nanos(self.last_sign.load(Ordering::Acquire));
             let end = last.saturating_add(self.args.idle);
             let left = end.saturating_sub(self.run.began.elapsed());
             if left.is_zero() {
-                self.end();
+                self.over.cancel();
                 return std::future::pending().await;
             }
             tokio::time::sleep(left).await;
         }
     }
 
-    fn end_if_all_arrived(&self, arrived: u64) {
-        if arrived >= self.expected() {
+    /// Enters the messages that arrived together, and ends the load after the last.
+    fn enter(&self, arrivals: &[Option<Seen>]) {
+        let mut ledger = self.ledger.lock();
+        for arrival in arrivals {
+            ledger.enter(*arrival);
+        }
+        self.last_sign
+            .fetch_max(self.run.nanoseconds(), Ordering::AcqRel);
+        if ledger.arrived() >= self.expected() {
             self.over.cancel();
         }
     }
 
-    /// Enters what arrived together.
-    fn enter(&self, arrivals: &[Option<body::Seen>]) {
-        let arrived = {
-            let mut ledger = self.ledger();
-            for arrival in arrivals {
-                ledger.enter(*arrival);
-            }
-            ledger.arrived()
-        };
-        self.last_sign.fetch_max(self.now(), Ordering::AcqRel);
-        self.end_if_all_arrived(arrived);
-    }
-
-    pub(super) fn read(&self, body: &[u8]) -> Option<body::Seen> {
+    fn read(&self, body: &[u8]) -> Option<Seen> {
         body::read(body, self.run, self.args.verify)
-    }
-
-    fn queue(&self, index: u32) -> String {
-        queue_name(&self.args, index)
     }
 
     /// Runs with different `--keys` share no key.
@@ -234,7 +286,10 @@ impl Load {
         wire::PutRequest {
             queue_manager: self.queue_manager.clone(),
             queue: queue.to_owned(),
-            message: Some(message(descriptor, data)),
+            message: Some(wire::Message {
+                descriptor: Some(descriptor),
+                data,
+            }),
             ..wire::PutRequest::default()
         }
     }
@@ -251,11 +306,11 @@ impl Load {
     }
 
     /// Puts messages, as many under way as the window allows.
-    pub(super) async fn produce(&self, client: Client, index: u32) -> Result<Seen, Failure> {
+    async fn produce(&self, client: Client, index: u32) -> Result<Tally, Failure> {
         let session = client.session().await?;
-        let queue = self.queue(index);
+        let queue = queues::name(&self.args, index);
         let mut bodies = Bodies::new(self.run, index, self.args.size);
-        let mut seen = Seen::default();
+        let mut tally = Tally::default();
         let mut under_way: VecDeque<BoxFuture<'_, Outcome>> = VecDeque::new();
         let each = self.args.syncpoint.unwrap_or(1);
         let window = (self.args.window / each).max(1) as usize;
@@ -265,11 +320,11 @@ impl Load {
             if under_way.len() >= window
                 && let Some(oldest) = under_way.pop_front()
             {
-                oldest.await.count(&mut seen.tally)?;
+                oldest.await.count(&mut tally)?;
             }
             let since = match &mut pacer {
                 Some(pacer) => {
-                    let count = |outcome: Outcome| outcome.count(&mut seen.tally);
+                    let count = |outcome: Outcome| outcome.count(&mut tally);
                     collect_during(pacer.next(each), &mut under_way, count).await?
                 }
                 None => Instant::now(),
@@ -279,12 +334,12 @@ impl Load {
             under_way.push_back(Box::pin(unit.wait()));
         }
         for unit in under_way {
-            unit.await.count(&mut seen.tally)?;
+            unit.await.count(&mut tally)?;
         }
         self.finish();
         session.close().await?;
-        seen.sent = seen.tally.messages;
-        Ok(seen)
+        tally.sent = tally.messages;
+        Ok(tally)
     }
 
     async fn send_unit(
@@ -319,14 +374,16 @@ impl Load {
     }
 
     /// Gets messages until all have arrived or no more come, and settles what came together.
-    pub(super) async fn consume(&self, client: Client, index: u32) -> Result<Seen, Failure> {
+    async fn consume(&self, client: Client, index: u32) -> Result<Tally, Failure> {
         let session = client.session().await?;
-        let mut consumer = self.consumer(&session, self.queue(index)).await?;
-        let mut seen = Seen::default();
+        let mut consumer = self
+            .consumer(&session, queues::name(&self.args, index))
+            .await?;
+        let mut tally = Tally::default();
         let mut settling: VecDeque<Answer<()>> = VecDeque::new();
         let mut arrivals = Vec::new();
         // Where there are producers, they set the rate.
-        let mut pacer = self.pacer(index).filter(|_| self.gets_only);
+        let mut pacer = self.pacer(index).filter(|_| self.workload == Workload::Get);
         loop {
             let first = tokio::select! {
                 next = consumer.next() => next?,
@@ -336,29 +393,23 @@ impl Load {
                 pacer.next(1).await;
             }
             arrivals.clear();
-            arrivals.push(self.arrival(&mut seen, &first));
+            arrivals.push(self.arrival(&mut tally, &first));
             let mut together = vec![first.delivery];
             while pacer.is_none()
                 && let Some(next) = consumer.try_next()?
             {
-                arrivals.push(self.arrival(&mut seen, &next));
+                arrivals.push(self.arrival(&mut tally, &next));
                 together.push(next.delivery);
             }
             settling.push_back(consumer.send_commit(together, None).await?);
-            if settling.len() > SETTLING_MAX
-                && let Some(oldest) = settling.pop_front()
-            {
-                settled(oldest, &mut seen.tally).await?;
-            }
+            settle(&mut settling, SETTLING_MAX, &mut tally).await?;
             self.enter(&arrivals);
         }
-        for answer in settling {
-            settled(answer, &mut seen.tally).await?;
-        }
+        settle(&mut settling, 0, &mut tally).await?;
         self.finish();
         // What is on its way goes back to the queue, where it is looked at.
         consumer.stop().await?;
-        Ok(seen)
+        Ok(tally)
     }
 
     async fn consumer(&self, session: &Session, queue: String) -> Result<Consumer, Failure> {
@@ -372,36 +423,33 @@ impl Load {
     }
 
     /// Reads and counts a message that arrived.
-    fn arrival(&self, seen: &mut Seen, delivered: &Delivered) -> Option<body::Seen> {
+    fn arrival(&self, tally: &mut Tally, delivered: &Delivered) -> Option<Seen> {
         let read = self.read(&delivered.message.data);
-        seen.tally.messages = seen.tally.messages.saturating_add(1);
+        tally.messages += 1;
         if let Some(age) = read.and_then(|read| read.age) {
-            seen.tally.took(age);
+            tally.took(age);
         }
         read
     }
 
-    fn reply_queue(&self, index: u32) -> String {
-        reply_queue_name(&self.args, index)
-    }
-
     /// Sends requests, one at a time, and waits for their replies. One that does not come ends it.
-    pub(super) async fn request(&self, client: Client, index: u32) -> Result<Seen, Failure> {
+    async fn request(&self, client: Client, index: u32) -> Result<Tally, Failure> {
         let session = client.session().await?;
-        let reply_queue = self.reply_queue(index);
+        let queue = queues::name(&self.args, index);
+        let reply_queue = queues::reply_name(&self.args, index);
         let mut replies = self.consumer(&session, reply_queue.clone()).await?;
         let mut bodies = Bodies::new(self.run, index, self.args.size);
-        let mut seen = Seen::default();
+        let mut tally = Tally::default();
         let mut settling: VecDeque<Answer<()>> = VecDeque::new();
         let mut is_lost = false;
         let mut pacer = self.pacer(index);
-        while !is_lost && !self.is_over(seen.sent) {
+        while !is_lost && !self.is_over(tally.sent) {
             if let Some(pacer) = &mut pacer {
                 pacer.next(1).await;
             }
-            let mut request = self.put_of(&self.queue(index), bodies.next());
+            let mut request = self.put_of(&queue, bodies.next());
             if let Some(descriptor) = request.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-                descriptor.message_type = ferrymq_types::MessageType::REQUEST.get();
+                descriptor.message_type = MessageType::REQUEST.get();
                 descriptor.reply_to_queue.clone_from(&reply_queue);
             }
             let put = session.send_put_brief(request, None).await?;
@@ -413,34 +461,30 @@ impl Load {
                     continue;
                 };
                 let reply = reply?;
-                let read = self.arrival(&mut seen, &reply);
-                is_answered = read.is_some_and(|r| r.is(self.run, index, seen.sent));
+                let read = self.arrival(&mut tally, &reply);
+                is_answered = read.is_some_and(|r| r.is(self.run, index, tally.sent));
                 self.enter(&[read]);
                 let settle = replies.send_commit(vec![reply.delivery], None);
                 settling.push_back(settle.await?);
             }
             // The reply is the proof that the request was put.
             put.wait().await?;
-            while settling.len() > SETTLING_MAX
-                && let Some(oldest) = settling.pop_front()
-            {
-                settled(oldest, &mut seen.tally).await?;
-            }
-            seen.sent = seen.sent.saturating_add(1);
+            settle(&mut settling, SETTLING_MAX, &mut tally).await?;
+            tally.sent += 1;
         }
-        for answer in settling {
-            settled(answer, &mut seen.tally).await?;
-        }
+        settle(&mut settling, 0, &mut tally).await?;
         self.finish();
         replies.stop().await?;
-        Ok(seen)
+        Ok(tally)
     }
 
     /// Replies to requests, each in one unit of work with the request, until there are no more requesters.
-    pub(super) async fn respond(&self, client: Client, index: u32) -> Result<Seen, Failure> {
+    async fn respond(&self, client: Client, index: u32) -> Result<Tally, Failure> {
         let session = client.session().await?;
-        let mut requests = self.consumer(&session, self.queue(index)).await?;
-        let mut seen = Seen::default();
+        let mut requests = self
+            .consumer(&session, queues::name(&self.args, index))
+            .await?;
+        let mut tally = Tally::default();
         let mut under_way: VecDeque<Under> = VecDeque::new();
         let mut joining: VecDeque<Answer<()>> = VecDeque::new();
         loop {
@@ -451,10 +495,10 @@ impl Load {
             let descriptor = request.message.descriptor.unwrap_or_default();
             let mut reply = self.put_of(&descriptor.reply_to_queue, request.message.data);
             if let Some(to) = reply.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-                to.message_type = ferrymq_types::MessageType::REPLY.get();
+                to.message_type = MessageType::REPLY.get();
                 to.correlation_id = descriptor.message_id;
             }
-            let id: UnitOfWorkId = fresh_unit_of_work_id()?;
+            let id = fresh_unit_of_work_id()?;
             let begun = Some(session.send_begin(id).await?);
             let puts = vec![session.send_put_brief(reply, Some(id)).await?];
             joining.push_back(requests.send_join(vec![request.delivery], id).await?);
@@ -469,49 +513,41 @@ impl Load {
                 && let (Some(oldest), Some(joined)) = (under_way.pop_front(), joining.pop_front())
             {
                 joined.wait().await?;
-                oldest.wait().await.count(&mut seen.tally)?;
+                oldest.wait().await.count(&mut tally)?;
             }
         }
         for (oldest, joined) in under_way.into_iter().zip(joining) {
             joined.wait().await?;
-            oldest.wait().await.count(&mut seen.tally)?;
+            oldest.wait().await.count(&mut tally)?;
         }
         requests.stop().await?;
-        Ok(seen)
+        Ok(tally)
     }
 }
 
-/// The queue of a client.
-pub(super) fn queue_name(args: &BenchArgs, index: u32) -> String {
-    let queues = args.queues.max(1);
-    if queues == 1 {
-        args.queue.to_string()
-    } else {
-        format!("{}.{}", args.queue, (index % queues).saturating_add(1))
+/// Waits for the tasks, and adds up their tallies.
+async fn sum(mut tasks: JoinSet<Result<Tally, Failure>>) -> Result<Tally, Failure> {
+    let mut sum = Tally::default();
+    while let Some(ended) = tasks.join_next().await {
+        sum.add(&ended.map_err(|e| Failure::System(e.to_string()))??);
     }
+    Ok(sum)
 }
 
-/// The queue of the replies to a client.
-pub(super) fn reply_queue_name(args: &BenchArgs, index: u32) -> String {
-    format!("{}.REPLY.{}", args.queue, index.saturating_add(1))
-}
-
-/// A message of nothing but what is given.
-fn message(descriptor: wire::MessageDescriptor, data: Bytes) -> wire::Message {
-    wire::Message {
-        descriptor: Some(descriptor),
-        data,
-    }
-}
-
-/// Waits until a settlement is final.
-async fn settled(answer: Answer<()>, tally: &mut Tally) -> Result<(), Failure> {
-    match answer.wait().await {
-        Ok(()) => Ok(()),
-        Err(error @ ClientError::Refused(_)) => {
-            tally.failed(&error);
-            Ok(())
+/// Waits for the oldest settlements until only `keep` are unanswered.
+async fn settle(
+    answers: &mut VecDeque<Answer<()>>,
+    keep: usize,
+    tally: &mut Tally,
+) -> Result<(), Failure> {
+    while answers.len() > keep
+        && let Some(oldest) = answers.pop_front()
+    {
+        match oldest.wait().await {
+            Ok(()) => {}
+            Err(error @ ClientError::Refused(_)) => tally.failed(&error),
+            Err(error) => return Err(error.into()),
         }
-        Err(error) => Err(error.into()),
     }
+    Ok(())
 }

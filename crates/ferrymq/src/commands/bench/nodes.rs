@@ -1,277 +1,141 @@
-//! Nodes on this machine with a queue manager each, and channels from the first to the second over mutual TLS.
+//! Temporary nodes on this machine, with mutual TLS and one queue manager each, and the calls that benchmarks make on them.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-pub(super) use ferrymq_launcher::CHANNEL as CONNECTIONS;
-use ferrymq_launcher::{Launcher, Server};
-use ferrymq_types::ChannelName;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use bytes::Bytes;
+use ferrymq_client::{Client, ConnectionOptions, Connector, Session, wire};
+use ferrymq_launcher::{CHANNEL, Cluster, Launcher, Layout, Node};
+use ferrymq_operations::Operations as _;
 
 use crate::cli::GlobalOptions;
+use crate::commands::sugar::attribute;
+use crate::context::{Environment, resolve};
 use crate::failure::Failure;
 
-/// A queue on the first node, for comparison.
-pub(super) const NEAR_QUEUE: &str = "HERE";
+/// Admits the longest message.
+pub(super) const ANY_LENGTH: &str = "MAXMSGL(104857600)";
 
-/// One that is only put to.
-pub(super) const PUT_QUEUE: &str = "HERE.PUT";
-
-/// What is TLS for the channels.
-const SECURE: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
-
-pub(super) fn system(what: &str, error: &dyn std::fmt::Display) -> Failure {
+pub(super) fn system(what: &str, error: impl std::fmt::Display) -> Failure {
     Failure::System(format!("cannot {what}: {error}"))
 }
 
-/// A directory that goes with everything in it.
+/// A directory that is removed with its contents when this is dropped.
 #[derive(Debug)]
-struct Directory(Launcher);
+struct Directory(PathBuf);
 
 impl Drop for Directory {
     fn drop(&mut self) {
         // What is left is in a directory of its own, to be removed by hand.
-        drop(std::fs::remove_dir_all(self.0.directory()));
+        drop(std::fs::remove_dir_all(&self.0));
     }
 }
 
-impl Directory {
-    /// Creates it, with certificates for four queue managers.
-    fn create(parent: &Path) -> Result<Self, Failure> {
-        let program = std::env::current_exe().map_err(|e| system("find this program", &e))?;
-        let path = parent.join(format!("ferrymq-bench-{}", std::process::id()));
-        let create = format!("create {}", path.display());
-        std::fs::create_dir(&path).map_err(|e| system(&create, &e))?;
-        let directory = Self(Launcher::new(&program, &path).map_err(|e| system(&create, &e))?);
-        let issued = directory
-            .0
-            .issue_certificates(&["QM1", "QM2", "QM3", "QM4"]);
-        issued.map_err(|e| system("issue a certificate", &e))?;
-        Ok(directory)
-    }
-
-    fn file(&self, name: &str) -> PathBuf {
-        self.0.directory().join(name)
-    }
-}
-
-/// A node with one queue manager.
-#[derive(Debug)]
-pub(super) struct Node {
-    name: String,
-    pub(super) server: Server,
-    /// How the command line reaches it.
-    pub(super) options: GlobalOptions,
-}
-
-/// Both nodes. They end before their directory goes.
+/// Independent nodes with `QM1`, `QM2` and so on. They end before their directory is removed.
 #[derive(Debug)]
 pub(super) struct Nodes {
-    pub(super) near: Node,
-    pub(super) far: Node,
+    pub(super) cluster: Cluster,
     _directory: Directory,
 }
 
-impl Node {
-    fn start(directory: &Directory, name: &str) -> Result<Self, Failure> {
-        let server = Server::standalone(&directory.0, name, true);
-        let server = server.map_err(|e| system("start a node", &e))?;
-        let channel = ChannelName::new(CONNECTIONS).expect("a constant that is a name");
-        let options = GlobalOptions {
-            url: Some(format!("https://{}", server.address)),
-            ca: Some(directory.file("ca.crt")),
-            cert: Some(directory.file("admin.crt")),
-            key: Some(directory.file("admin.key")),
-            channel: Some(channel),
-            ..GlobalOptions::default()
-        };
-        Ok(Self {
-            name: name.to_owned(),
-            server,
-            options,
-        })
-    }
+impl std::ops::Index<usize> for Nodes {
+    type Output = Node;
 
-    /// Runs commands as soon as the node obeys.
-    fn mqsc(&self, script: &str) -> Result<(), Failure> {
-        let result = self.server.mqsc(&self.name, script);
-        result.map_err(|e| system("define the objects", &e))
-    }
-
-    pub(super) fn signal(&self, signal: Signal) -> Result<(), Failure> {
-        kill(
-            Pid::from_raw(self.server.process.id().cast_signed()),
-            signal,
-        )
-        .map_err(|e| system("signal a node", &e))
-    }
-
-    /// Its resident memory now.
-    pub(super) fn resident_mib(&self) -> Result<f64, Failure> {
-        let bytes = self.server.process.resident_bytes();
-        Ok(bytes.map_err(|e| system("read the node's memory", &e))? / (1024.0 * 1024.0))
-    }
-
-    /// User and system time so far.
-    pub(super) fn cpu_seconds(&self) -> f64 {
-        self.server.process.cpu_seconds()
-    }
-
-    /// The part of it that the threads of its runtime took, by their ids: whoever talks to the network does so there.
-    fn runtime_seconds(&self) -> BTreeMap<u32, f64> {
-        let threads = PathBuf::from(format!("/proc/{}/task", self.server.process.id()));
-        let entries = std::fs::read_dir(&threads).into_iter().flatten().flatten();
-        let seconds = |thread: &Path| {
-            let name = std::fs::read_to_string(thread.join("comm")).ok()?;
-            let times = std::fs::read_to_string(thread.join("schedstat")).ok()?;
-            let nanoseconds: f64 = times.split_whitespace().next()?.parse().ok()?;
-            name.starts_with("tokio-").then_some(nanoseconds / 1e9)
-        };
-        let thread = |entry: std::fs::DirEntry| {
-            let id = entry.file_name().to_str()?.parse().ok()?;
-            Some((id, seconds(&entry.path())?))
-        };
-        entries.filter_map(thread).collect()
-    }
-}
-
-/// CPU of a node so far, in seconds.
-#[derive(Debug)]
-pub(super) struct Cpu {
-    all: f64,
-    runtime: BTreeMap<u32, f64>,
-}
-
-impl Cpu {
-    pub(super) fn since(&self, before: &Self) -> f64 {
-        self.all - before.all
-    }
-
-    /// Of the threads that talk to the network. One that has ended counts for nothing.
-    pub(super) fn runtime_since(&self, before: &Self) -> f64 {
-        let of = |(id, now): (&u32, &f64)| now - before.runtime.get(id).unwrap_or(&0.0);
-        self.runtime.iter().map(of).sum()
-    }
-}
-
-/// Up to four independent nodes with the same definitions.
-#[derive(Debug)]
-pub(super) struct Group {
-    pub(super) nodes: Vec<Node>,
-    directory: Directory,
-}
-
-impl Group {
-    pub(super) fn start(parent: &Path, count: usize, script: &str) -> Result<Self, Failure> {
-        let directory = Directory::create(parent)?;
-        let mut nodes = Vec::new();
-        for number in 1..=count {
-            let node = Node::start(&directory, &format!("QM{number}"))?;
-            node.mqsc(&(applications() + script))?;
-            nodes.push(node);
-        }
-        Ok(Self { nodes, directory })
-    }
-
-    pub(super) fn file(&self, name: &str) -> PathBuf {
-        self.directory.file(name)
-    }
-}
-
-/// What applications need.
-fn applications() -> String {
-    let length = "MAXMSGL(104857600)";
-    format!(
-        "ALTER QMGR {length}\n\
-         DEFINE CHANNEL({CONNECTIONS}) CHLTYPE(SVRCONN) {SECURE} {length} SSLPEER('CN=admin,O=FerryMQ')\n"
-    )
-}
-
-/// What was put on this queue of the first node arrives on the same of the second: the queue of the channel `name`.
-pub(super) fn queue(name: &str) -> String {
-    format!("BENCH.{name}")
-}
-
-pub(super) fn channel(name: &str) -> String {
-    format!("QM1.{name}")
-}
-
-pub(super) fn transmission_queue(name: &str) -> String {
-    format!("XMIT.{name}")
-}
-
-/// A channel from the first node to the second.
-#[derive(Debug)]
-pub(super) struct Route {
-    /// Of which the names of its objects are made.
-    pub(super) name: String,
-    /// Where the second node is for it.
-    pub(super) address: String,
-    /// BATCHSZ and BATCHWND of both ends, if they are not the default.
-    pub(super) batches: &'static str,
-    /// SHORTTMR, if it is not the default.
-    pub(super) retry: &'static str,
-}
-
-/// For queues that nothing is to stop.
-const ROOM: &str = "MAXDEPTH(999999999) MAXMSGL(104857600)";
-
-impl Route {
-    fn far_objects(&self) -> String {
-        let (channel, queue, batches) = (channel(&self.name), queue(&self.name), self.batches);
-        format!(
-            "DEFINE QLOCAL({queue}) {ROOM}\n\
-             DEFINE CHANNEL({channel}) CHLTYPE(RCVR) {SECURE} MAXMSGL(104857600) {batches} SSLPEER('CN=QM1,O=FerryMQ')\n"
-        )
-    }
-
-    fn near_objects(&self) -> String {
-        let (channel, queue) = (channel(&self.name), queue(&self.name));
-        let transmission_queue = transmission_queue(&self.name);
-        let (batches, retry) = (self.batches, self.retry);
-        let address = self.address.replace(':', "(");
-        format!(
-            "DEFINE QLOCAL({transmission_queue}) USAGE(XMITQ) {ROOM}\n\
-             DEFINE QREMOTE({queue}) RNAME({queue}) RQMNAME(QM2) XMITQ({transmission_queue})\n\
-             DEFINE CHANNEL({channel}) CHLTYPE(SDR) {SECURE} MAXMSGL(104857600) {batches} {retry} SSLPEER('CN=QM2,O=FerryMQ') +\n\
-             CONNAME('{address})') XMITQ({transmission_queue})\n\
-             START CHANNEL({channel})\n"
-        )
+    fn index(&self, index: usize) -> &Node {
+        &self.cluster.nodes[index]
     }
 }
 
 impl Nodes {
-    /// Starts both. The first has two queues of its own.
-    pub(super) fn start(parent: &Path) -> Result<Self, Failure> {
-        let directory = Directory::create(parent)?;
-        let far = Node::start(&directory, "QM2")?;
-        let near = Node::start(&directory, "QM1")?;
-        far.mqsc(&applications())?;
-        near.mqsc(&format!(
-            "{}DEFINE QLOCAL({NEAR_QUEUE}) {ROOM}\nDEFINE QLOCAL({PUT_QUEUE}) {ROOM}\n",
-            applications()
-        ))?;
+    /// Starts them in a new directory below `parent`, and runs `script` on each.
+    pub(super) fn start(parent: &Path, count: usize, script: &str) -> Result<Self, Failure> {
+        let program = std::env::current_exe().map_err(|e| system("find this program", e))?;
+        let path = parent.join(format!("ferrymq-bench-{}", std::process::id()));
+        let created = std::fs::create_dir(&path);
+        created.map_err(|e| system(&format!("create {}", path.display()), e))?;
+        let directory = Directory(path);
+        let cluster = Launcher::new(&program, &directory.0)
+            .and_then(|launcher| {
+                Cluster::builder(&launcher, Layout::Separate(count))
+                    .tls()
+                    .start()
+            })
+            .map_err(|e| system("start a node", e))?;
+        let script = format!(
+            "ALTER QMGR {ANY_LENGTH}\nALTER CHANNEL({CHANNEL}) CHLTYPE(SVRCONN) {ANY_LENGTH}\n{script}"
+        );
+        (cluster.nodes.iter()).try_for_each(|node| mqsc(node, &script))?;
         Ok(Self {
-            near,
-            far,
+            cluster,
             _directory: directory,
         })
     }
 
-    /// Defines channels and starts them.
-    pub(super) fn connect(&self, routes: &[Route]) -> Result<(), Failure> {
-        let far: String = routes.iter().map(Route::far_objects).collect();
-        self.far.mqsc(&far)?;
-        let near: String = routes.iter().map(Route::near_objects).collect();
-        self.near.mqsc(&near)
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.cluster.launcher().path(name)
     }
 
-    /// Of both, so far.
-    pub(super) fn cpu(&self) -> [Cpu; 2] {
-        [&self.near, &self.far].map(|node| Cpu {
-            all: node.cpu_seconds(),
-            runtime: node.runtime_seconds(),
-        })
+    /// The command line's default options for a node. The user's contexts and variables do not apply.
+    pub(super) fn options(&self, index: usize) -> Result<ConnectionOptions, Failure> {
+        let flags = GlobalOptions {
+            url: Some(format!("https://{}", self[index].address)),
+            ca: Some(self.path("certs/ca.crt")),
+            cert: Some(self.path("certs/admin.crt")),
+            key: Some(self.path("certs/admin.key")),
+            channel: CHANNEL.parse().ok(),
+            ..GlobalOptions::default()
+        };
+        Ok(resolve(&flags, &Environment::of(|_| None))?.options)
     }
+
+    pub(super) async fn client(&self, index: usize) -> Result<Client, Failure> {
+        let connector = Connector::new(self.options(index)?);
+        Ok(Box::pin(connector.client()).await?.with_timeout(None))
+    }
+
+    pub(super) async fn session(&self, index: usize) -> Result<Session, Failure> {
+        Ok(self.client(index).await?.session().await?)
+    }
+}
+
+pub(super) fn mqsc(node: &Node, script: &str) -> Result<(), Failure> {
+    node.mqsc(script)
+        .map_err(|e| system("define the objects", e))
+}
+
+/// A persistent put.
+pub(super) fn put(queue: &str, body: &Bytes, expiry: Option<Duration>) -> wire::PutRequest {
+    let tenths = |time: Duration| u32::try_from(time.as_millis() / 100).unwrap_or(u32::MAX);
+    wire::PutRequest {
+        queue: queue.to_owned(),
+        message: Some(wire::Message {
+            descriptor: Some(wire::MessageDescriptor {
+                persistence: wire::Persistence::Persistent.into(),
+                expiry: expiry.map(tenths),
+                ..wire::MessageDescriptor::default()
+            }),
+            data: body.clone(),
+        }),
+        ..wire::PutRequest::default()
+    }
+}
+
+pub(super) fn get(queue: &str, wait: Duration) -> wire::GetRequest {
+    wire::GetRequest {
+        queue: queue.to_owned(),
+        wait_ms: u32::try_from(wait.as_millis()).unwrap_or(u32::MAX),
+        ..wire::GetRequest::default()
+    }
+}
+
+/// CURDEPTH of a queue of the client's queue manager.
+pub(super) async fn depth(client: &Client, queue: &str) -> Result<u64, Failure> {
+    let display = format!("DISPLAY QSTATUS({queue}) CURDEPTH");
+    let name = client.queue_manager().unwrap_or_default();
+    let answer = client.admin().run_mqsc(name, &display).await?;
+    let depth = answer
+        .objects
+        .first()
+        .and_then(|queue| attribute(queue, "CURDEPTH")?.parse().ok());
+    depth.ok_or_else(|| Failure::System(format!("{display}: {}", answer.lines.join(" "))))
 }

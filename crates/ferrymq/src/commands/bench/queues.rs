@@ -1,39 +1,85 @@
-//! Defines the default benchmark queues, and explains errors about missing ones.
+//! The queues of a load: their names, their definition and their contents.
 
 use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
 
-use super::{Workload, load};
 use crate::cli::BenchArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 
-/// The request queues and reply queues that a workload uses.
-pub(super) fn names(args: &BenchArgs, workload: Workload) -> Vec<String> {
-    let mut queues: Vec<String> = (0..args.queues)
-        .map(|n| load::queue_name(args, n))
-        .collect();
-    if workload == Workload::RoundTrip {
-        queues.extend((0..args.clients).map(|n| load::reply_queue_name(args, n)));
+/// The queue of a client.
+pub(super) fn name(args: &BenchArgs, client: u32) -> String {
+    match args.queues {
+        1 => args.queue.to_string(),
+        queues => format!("{}.{}", args.queue, client % queues + 1),
     }
-    queues
+}
+
+/// The queue of the replies to a client.
+pub(super) fn reply_name(args: &BenchArgs, client: u32) -> String {
+    format!("{}.REPLY.{}", args.queue, client + 1)
+}
+
+/// All queues of a load.
+pub(super) fn names(args: &BenchArgs, with_replies: bool) -> Vec<String> {
+    let replies = (0..args.clients).filter(|_| with_replies);
+    let queues = (0..args.queues).map(|n| name(args, n));
+    queues.chain(replies.map(|n| reply_name(args, n))).collect()
+}
+
+/// The first messages of a queue.
+pub(super) async fn browse(
+    client: &Client,
+    queue_manager: &str,
+    queue: &str,
+    limit: u32,
+) -> Result<Vec<wire::Message>, Failure> {
+    let browse = wire::BrowseRequest {
+        queue_manager: queue_manager.to_owned(),
+        queue: queue.to_owned(),
+        limit,
+        ..wire::BrowseRequest::default()
+    };
+    let mut responses = client.browse(browse).await?;
+    let mut messages = Vec::new();
+    while let Some(response) = responses.next().await? {
+        messages.extend(response.message);
+    }
+    Ok(messages)
+}
+
+/// Messages that are there already would be taken for those of the load.
+pub(super) async fn check_empty(
+    client: &Client,
+    queue_manager: &str,
+    args: &BenchArgs,
+) -> Result<(), Failure> {
+    for queue in names(args, false) {
+        if !browse(client, queue_manager, &queue, 1).await?.is_empty() {
+            return Err(Failure::Usage(format!(
+                "queue {queue} is not empty: CLEAR QLOCAL({queue}), or name another with --queue"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Defines missing queues under the default name only, so that a mistyped `--queue` creates nothing.
 pub(super) async fn define_missing(
     invocation: &mut Invocation,
+    client: &Client,
+    queue_manager: &str,
     args: &BenchArgs,
-    workload: Workload,
+    with_replies: bool,
 ) -> Result<(), Failure> {
-    if workload == Workload::Get || args.queue.as_str() != BenchArgs::DEFAULT_QUEUE {
+    if args.queue.as_str() != BenchArgs::DEFAULT_QUEUE {
         return Ok(());
     }
-    let (client, queue_manager) = super::connect(invocation).await?;
-    for queue in missing(&client, names(args, workload)).await? {
+    for queue in missing(client, names(args, with_replies)).await? {
         // The default MAXDEPTH is below the default number of messages.
         let define = format!("DEFINE QLOCAL({queue}) MAXDEPTH(999999999)");
-        let refusal = match client.admin().run_mqsc(&queue_manager, &define).await {
+        let refusal = match client.admin().run_mqsc(queue_manager, &define).await {
             Ok(answer) => (answer.reason != 0).then(|| answer.lines.join(" ")),
             Err(ClientError::Refused(error)) => Some(error.to_string()),
             Err(error) => return Err(error.into()),

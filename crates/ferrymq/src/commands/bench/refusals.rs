@@ -6,15 +6,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::{Client, ClientFiles, ConnectOptions, RevocationPolicy, Session};
+use ferrymq_launcher::{CHANNEL, MIB};
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::dead::{get, put};
-use super::nodes::{Group, Node};
+use super::nodes::{Nodes, get, put};
 use super::report::{Latency, Tally};
-use super::rows::client;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 
@@ -42,14 +41,14 @@ pub(super) async fn run(
     duration: Duration,
     dir: &Path,
 ) -> Result<(), Failure> {
-    let alone = Group::start(dir, 1, &format!("DEFINE QLOCAL({QUEUE})\n"))?;
-    let node = &alone.nodes[0];
-    let session = client(invocation, node).await?.session().await?;
-    let strangers = strangers(node)?;
+    let nodes = Nodes::start(dir, 1, &format!("DEFINE QLOCAL({QUEUE})\n"))?;
+    let (session, strangers) = (nodes.session(0).await?, strangers(&nodes)?);
+    let resident_mib =
+        || Ok::<_, Failure>(nodes[0].process().resident_bytes().map_err(system)? / MIB);
     let phase = duration.max(Duration::from_secs(1)) / PHASES;
     let pause = Duration::from_secs(60) / per_minute.get();
     round_trips(&session, phase, &mut Tally::default()).await?;
-    let before = node.resident_mib()?;
+    let before = resident_mib()?;
     let (mut quiet, mut loaded, mut refused, mut peak) =
         (Tally::default(), Tally::default(), 0_u32, before);
     for _ in 0..PHASES {
@@ -65,7 +64,7 @@ pub(super) async fn run(
                 .block_on(be_refused(&strangers, pause, phase))
         });
         round_trips(&session, phase, &mut loaded).await?;
-        peak = peak.max(node.resident_mib()?);
+        peak = peak.max(resident_mib()?);
         refused += attempts.await.map_err(system)??;
     }
     let p99 = |tally| Latency::of(tally).map_or(f64::NAN, |latency| latency.p99_ms());
@@ -80,31 +79,30 @@ pub(super) async fn run(
     if !invocation.output.is_text() {
         return invocation.output.document(&report);
     }
-    let row = |name: &str, value: f64, target: &str| {
-        vec![name.to_owned(), format!("{value:.2}"), target.to_owned()]
-    };
-    invocation.output.table(
-        &["MEASURE", "VALUE", "TARGET"],
-        &[
-            row(
-                "refused connections a minute",
-                report.refused_per_minute,
-                "",
-            ),
-            row("p99 of put and get, quiet (ms)", report.quiet_p99_ms, ""),
-            row(
-                "p99 of put and get, with refusals (ms)",
-                report.loaded_p99_ms,
-                "",
-            ),
-            row("ratio", report.p99_ratio, "at most 2"),
-            row(
-                "memory growth of the node (MiB)",
-                report.memory_growth_mib,
-                "under 128",
-            ),
-        ],
-    )
+    let rows = [
+        (
+            "refused connections a minute",
+            report.refused_per_minute,
+            "",
+        ),
+        ("p99 of put and get, quiet (ms)", report.quiet_p99_ms, ""),
+        (
+            "p99 of put and get, with refusals (ms)",
+            report.loaded_p99_ms,
+            "",
+        ),
+        ("ratio", report.p99_ratio, "at most 2"),
+        (
+            "memory growth of the node (MiB)",
+            peak - before,
+            "under 128",
+        ),
+    ];
+    let rows =
+        rows.map(|(name, value, target)| vec![name.into(), format!("{value:.2}"), target.into()]);
+    invocation
+        .output
+        .table(&["MEASURE", "VALUE", "TARGET"], &rows)
 }
 
 fn system(error: impl std::fmt::Display) -> Failure {
@@ -112,29 +110,23 @@ fn system(error: impl std::fmt::Display) -> Failure {
 }
 
 /// Clients that cost a whole handshake before the channel refuses them: one without a certificate, and one that fails SSLPEER.
-fn strangers(node: &Node) -> Result<[ConnectOptions; 2], Failure> {
-    let authorities = node.options.ca.clone().unwrap_or_default();
-    let other = (
-        authorities.with_file_name("QM2.crt"),
-        authorities.with_file_name("QM2.key"),
-    );
-    let plain = ConnectOptions::new(
-        format!("https://{}", node.server.address)
-            .parse()
-            .map_err(system)?,
-    );
-    Ok(
-        [None, Some(other)].map(|certificate_and_key| ConnectOptions {
-            tls: Some(ClientFiles {
-                certificate_and_key,
-                authorities: authorities.clone(),
-                revocation_lists: Vec::new(),
-                revocation: RevocationPolicy::default(),
-            }),
-            channel: node.options.channel.clone(),
-            ..plain.clone()
+fn strangers(nodes: &Nodes) -> Result<[ConnectOptions; 2], Failure> {
+    let issue = "cert client CN=stranger,O=FerryMQ --dir certs --out stranger";
+    nodes.cluster.launcher().run(issue).map_err(system)?;
+    let files = (nodes.path("stranger.crt"), nodes.path("stranger.key"));
+    let url = format!("https://{}", nodes[0].address);
+    let plain = ConnectOptions::new(url.parse().map_err(system)?);
+    let stranger = |certificate_and_key| ConnectOptions {
+        tls: Some(ClientFiles {
+            certificate_and_key,
+            authorities: nodes.path("certs/ca.crt"),
+            revocation_lists: Vec::new(),
+            revocation: RevocationPolicy::default(),
         }),
-    )
+        channel: CHANNEL.parse().ok(),
+        ..plain.clone()
+    };
+    Ok([None, Some(files)].map(stranger))
 }
 
 async fn be_refused(

@@ -8,6 +8,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::body::Verdict;
+use super::queues::explain_missing;
 use crate::failure::Failure;
 use crate::output::Output;
 
@@ -18,6 +19,8 @@ const LATENCY_MAX_US: u64 = 600_000_000;
 #[derive(Debug)]
 pub(super) struct Tally {
     pub(super) messages: u64,
+    /// Messages that it put and that are to arrive.
+    pub(super) sent: u64,
     latencies: Histogram<u64>,
     pub(super) errors: BTreeMap<String, u64>,
     pub(super) first_error: Option<ClientError>,
@@ -27,6 +30,7 @@ impl Default for Tally {
     fn default() -> Self {
         Self {
             messages: 0,
+            sent: 0,
             latencies: Histogram::new_with_bounds(1, LATENCY_MAX_US, 3)
                 .expect("the bounds are in order and three digits are allowed"),
             errors: BTreeMap::new(),
@@ -43,12 +47,12 @@ impl Tally {
 
     pub(super) fn failed(&mut self, error: &ClientError) {
         self.first_error.get_or_insert_with(|| error.clone());
-        let count = self.errors.entry(error.reason().to_string()).or_default();
-        *count = count.saturating_add(1);
+        *self.errors.entry(error.reason().to_string()).or_default() += 1;
     }
 
     pub(super) fn add(&mut self, other: &Self) {
-        self.messages = self.messages.saturating_add(other.messages);
+        self.messages += other.messages;
+        self.sent += other.sent;
         self.latencies
             .add(&other.latencies)
             .expect("every tally has the same bounds");
@@ -60,8 +64,7 @@ impl Tally {
             self.first_error.clone_from(&other.first_error);
         }
         for (reason, count) in &other.errors {
-            let sum = self.errors.entry(reason.clone()).or_default();
-            *sum = sum.saturating_add(*count);
+            *self.errors.entry(reason.clone()).or_default() += count;
         }
     }
 }
@@ -69,7 +72,7 @@ impl Tally {
 /// The result, as it is printed.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
-    pub(super) workload: &'static str,
+    pub(super) workload: String,
     pub(super) clients: u32,
     pub(super) queues: u32,
     pub(super) size: usize,
@@ -122,6 +125,27 @@ impl Latency {
 }
 
 impl Report {
+    /// Fails if a message was lost, wrong or refused.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        if self.verified.is_some_and(|verdict| !verdict.is_clean()) {
+            return Err(Failure::System(
+                "verification failed: messages were lost, duplicated, damaged or left on the queue"
+                    .to_owned(),
+            ));
+        }
+        if self.missing > 0 {
+            let text = format!("{} messages did not arrive", self.missing);
+            return Err(Failure::System(text));
+        }
+        match self.first_error.clone() {
+            None => Ok(()),
+            Some(error) => Err(Failure::Partly {
+                done: format!("{} messages transferred", self.messages),
+                cause: Some(Box::new(explain_missing(error.into()))),
+            }),
+        }
+    }
+
     pub(super) fn print(&self, output: &mut Output, csv: bool) -> Result<(), Failure> {
         let latencies = self.latency_us.as_ref();
         let failed: u64 = self.errors.values().sum();

@@ -1,25 +1,28 @@
-//! What `ferrymq bench channel` measures: each row by itself, in turn with what it is compared with.
+//! The measurements of `ferrymq bench channel`, on channels from `QM1` to `QM2` over mutual TLS.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use clap::ValueEnum as _;
-use ferrymq_client::Client;
+use ferrymq_client::{Client, Session};
+use ferrymq_launcher::{Link, Node, PATIENCE, float};
 use ferrymq_operations::Operations as _;
-use ferrymq_types::QueueName;
 
-use super::body::Run;
-use super::dead::{get, put};
-use super::load::Load;
-use super::nodes::{NEAR_QUEUE, Node, Nodes, PUT_QUEUE, Route, channel, queue, transmission_queue};
-use super::relay::Relay;
+use super::load::{Load, Workload};
+use super::nodes::{ANY_LENGTH, Nodes, depth, get, mqsc, put, system};
 use super::report::Report;
-use super::{Workload, connect, depth, judge, look_at_rest, report_of, run_tasks};
 use crate::cli::{BenchArgs, ChannelBenchArgs, ChannelRow};
 use crate::failure::Failure;
-use crate::invocation::Invocation;
+
+/// The nodes of the senders and of the receivers.
+const NEAR: usize = 0;
+const FAR: usize = 1;
+
+/// Local queues of the first node, for comparison: one for put and get, and one that is only put to.
+const NEAR_QUEUE: &str = "HERE";
+const PUT_QUEUE: &str = "HERE.PUT";
 
 /// Messages that go first, so that a channel runs when the clock starts.
 const WARM_UP: u64 = 200;
@@ -27,19 +30,19 @@ const WARM_UP: u64 = 200;
 /// A put that waits for the last one is so much slower that this share of the messages is enough.
 const ONE_BY_ONE_SHARE: u64 = 20;
 
-/// The long link, and how many loads are one there: what the first message takes is to be little beside the whole.
+/// The round trips of a long link, and of one between two regions.
 const ROUND_TRIP: Duration = Duration::from_millis(200);
+const WAN_ROUND_TRIP: Duration = Duration::from_millis(50);
+
+/// Their loads are this many times as long, so that the first round trip is a small part of the time.
 const DISTANCE_LOADS: u64 = 4;
 
 /// Room for 16,000 messages on their way: 64,000 a second, if batches take as long at the ends as the link does.
 const DISTANCE_BATCHES: &str = "BATCHSZ(1000) BATCHWND(16)";
 
-/// The link of a channel with default attributes between two regions.
-const WAN_ROUND_TRIP: Duration = Duration::from_millis(50);
-
 /// The slow link, 128 kbit/s, and its message.
 const SLOW_BYTES_PER_SECOND: u32 = 16_000;
-const SLOW_MESSAGE_BYTES: u32 = 1_000_000;
+const SLOW_MESSAGE_BYTES: usize = 1_000_000;
 
 /// Channels that have little to do, and for how many seconds.
 const QUIET_CHANNELS: u32 = 100;
@@ -47,30 +50,20 @@ const QUIET_SECONDS: u64 = 10;
 
 /// SHORTTMR of the channel whose link is cut.
 pub(super) const RETRY_SECONDS: f64 = 2.0;
-const RETRY: &str = "SHORTTMR(2)";
 
-/// How long a message may take to come over a link that is healed, and a transmission queue to become empty.
-const PATIENCE: Duration = Duration::from_secs(120);
-
-/// How often is looked whether a transmission queue is empty.
-const LOOK: Duration = Duration::from_millis(50);
+/// The pause between two checks of a transmission queue's depth.
+const DEPTH_POLL: Duration = Duration::from_millis(50);
 
 /// One measurement.
 #[derive(Debug)]
 pub(super) struct Sample {
     pub(super) reached: f64,
-    /// What it comes from.
+    /// The figures from which it is computed.
     pub(super) of: Vec<(&'static str, f64)>,
 }
 
-/// A load that was run, and the CPU of both nodes meanwhile, in seconds.
-struct Measured {
-    report: Report,
-    cpu: [f64; 2],
-}
-
 impl Sample {
-    /// The rate of a load beside that of another.
+    /// The rate of a load relative to that of another.
     fn ratio(ours: &Measured, other: &Measured) -> Self {
         let (rate, beside) = (ours.report.rate, other.report.rate);
         Self {
@@ -80,53 +73,54 @@ impl Sample {
     }
 }
 
-/// As what it is typed and shown.
+/// A load that was run, and the CPU seconds of both nodes meanwhile.
+struct Measured {
+    report: Report,
+    cpu: [f64; 2],
+}
+
+/// The name of a row on the command line.
 pub(super) fn name(row: ChannelRow) -> String {
     let value = row.to_possible_value();
     value.map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
-/// What its objects are called.
-fn objects(row: ChannelRow) -> String {
+/// The queue of a row on both nodes. Its channel and transmission queue have this name with a prefix.
+fn queue(row: ChannelRow) -> String {
     name(row).to_uppercase()
 }
 
-/// Its channels, which find the second node at `address`.
-fn routes(row: ChannelRow, address: &str) -> Vec<Route> {
+/// The definitions of a row's channels on each node. The senders connect to `address`.
+fn channels(row: ChannelRow, address: &str) -> [String; 2] {
     let (batches, retry) = match row {
-        ChannelRow::Persistent
-        | ChannelRow::Cpu
-        | ChannelRow::Fast
-        | ChannelRow::Quiet
-        | ChannelRow::Wan
-        | ChannelRow::Slow => ("", ""),
-        ChannelRow::Distance => (DISTANCE_BATCHES, ""),
-        ChannelRow::Reconnect => ("", RETRY),
-        ChannelRow::Single => ("BATCHSZ(1) BATCHWND(1)", ""),
+        ChannelRow::Distance => (DISTANCE_BATCHES, String::new()),
+        ChannelRow::Single => ("BATCHSZ(1) BATCHWND(1)", String::new()),
+        ChannelRow::Reconnect => ("", format!("SHORTTMR({RETRY_SECONDS})")),
+        _ => ("", String::new()),
     };
-    let route = |name| Route {
-        name,
-        address: address.to_owned(),
-        batches,
-        retry,
+    let queues = match row {
+        ChannelRow::Quiet => Vec::from_iter((1..=QUIET_CHANNELS).map(|n| format!("QUIET.{n}"))),
+        _ => vec![queue(row)],
     };
-    let name = objects(row);
-    if row == ChannelRow::Quiet {
-        let number = |n| route(format!("{name}.{n}"));
-        (1..=QUIET_CHANNELS).map(number).collect()
-    } else {
-        vec![route(name)]
+    let both = format!("SSLCIPH(ANY_TLS12_OR_HIGHER) {ANY_LENGTH} {batches}");
+    let address = address.replace(':', "(");
+    let [mut near, mut far] = [String::new(), String::new()];
+    for queue in queues {
+        far += &local_queue(&queue, "");
+        far += &format!("DEFINE CHANNEL(QM1.{queue}) CHLTYPE(RCVR) {both} SSLPEER('CN=node1')\n");
+        near += &local_queue(&format!("XMIT.{queue}"), "USAGE(XMITQ)");
+        near += &format!(
+            "DEFINE QREMOTE({queue}) RNAME({queue}) RQMNAME(QM2) XMITQ(XMIT.{queue})\n\
+             DEFINE CHANNEL(QM1.{queue}) CHLTYPE(SDR) {both} {retry} SSLPEER('CN=node2') +\n\
+             CONNAME('{address})') XMITQ(XMIT.{queue})\n\
+             START CHANNEL(QM1.{queue})\n"
+        );
     }
+    [near, far]
 }
 
-/// A connection to a node of the bench.
-pub(super) async fn client(invocation: &mut Invocation, node: &Node) -> Result<Client, Failure> {
-    let format = invocation.options.output;
-    let options = std::mem::replace(&mut invocation.options, node.options.clone());
-    invocation.options.output = format;
-    let connected = connect(invocation).await;
-    invocation.options = options;
-    Ok(connected?.0)
+fn local_queue(name: &str, attributes: &str) -> String {
+    format!("DEFINE QLOCAL({name}) MAXDEPTH(999999999) {ANY_LENGTH} {attributes}\n")
 }
 
 async fn command(client: &Client, command: &str) -> Result<(), Failure> {
@@ -139,182 +133,175 @@ async fn command(client: &Client, command: &str) -> Result<(), Failure> {
     Err(Failure::System(format!("{command}: {lines}")))
 }
 
-/// Two nodes, and channels between them.
+/// The CPU seconds of each of a node's network threads so far, by thread id.
+fn network_seconds(node: &Node) -> BTreeMap<String, f64> {
+    let threads = std::fs::read_dir(format!("/proc/{}/task", node.process().id()));
+    let seconds = |thread: &Path| {
+        let name = std::fs::read_to_string(thread.join("comm")).ok()?;
+        let times = std::fs::read_to_string(thread.join("schedstat")).ok()?;
+        let nanoseconds: f64 = times.split_whitespace().next()?.parse().ok()?;
+        name.starts_with("tokio-").then_some(nanoseconds / 1e9)
+    };
+    let threads = threads.into_iter().flatten().flatten();
+    let threads =
+        threads.filter_map(|it| Some((it.file_name().into_string().ok()?, seconds(&it.path())?)));
+    threads.collect()
+}
+
+/// Two nodes, and the channels between them.
 #[derive(Debug)]
 pub(super) struct Bench<'a> {
     args: &'a ChannelBenchArgs,
     nodes: Nodes,
-    /// Below the channels of rows that are about the link.
-    relays: BTreeMap<ChannelRow, Relay>,
+    /// For the rows whose channel goes through a relay.
+    links: BTreeMap<ChannelRow, Link>,
 }
 
 impl<'a> Bench<'a> {
     /// Starts the nodes and the channels of these rows.
     pub(super) async fn start(
-        invocation: &mut Invocation,
         args: &'a ChannelBenchArgs,
         rows: &[ChannelRow],
     ) -> Result<Self, Failure> {
-        let nodes = Nodes::start(&args.dir)?;
-        let mut relays = BTreeMap::new();
-        for row in [
-            ChannelRow::Distance,
-            ChannelRow::Reconnect,
-            ChannelRow::Wan,
-            ChannelRow::Slow,
-        ] {
-            let relay = Relay::start(nodes.far.server.address.clone()).await;
-            let relay = relay.map_err(|e| Failure::System(format!("start a relay: {e}")))?;
-            relays.insert(row, relay);
-        }
-        let address = |row| {
-            relays
-                .get(row)
-                .map_or(&nodes.far.server.address, |r| &r.address)
-        };
-        let all: Vec<Route> = rows.iter().flat_map(|r| routes(*r, address(r))).collect();
-        nodes.connect(&all)?;
-        let bench = Self {
-            args,
-            nodes,
-            relays,
-        };
+        use ChannelRow::{Distance, Reconnect, Slow, Wan};
+        let nodes = Nodes::start(&args.dir, 2, "")?;
+        let links =
+            BTreeMap::from([Distance, Reconnect, Wan, Slow].map(|row| (row, Link::default())));
+        mqsc(
+            &nodes[NEAR],
+            &(local_queue(NEAR_QUEUE, "") + &local_queue(PUT_QUEUE, "")),
+        )?;
         for row in rows {
-            let load = if *row == ChannelRow::Quiet {
-                bench.quiet_load(1)?
-            } else {
-                bench.load(&queue(&objects(*row)), WARM_UP)?
+            let address = match links.get(row) {
+                Some(link) => link
+                    .relay_to(&nodes[FAR].address)
+                    .map_err(Failure::System)?,
+                None => nodes[FAR].address.clone(),
             };
-            bench.run(invocation, load, Workload::PutGet).await?;
+            let [near, far] = channels(*row, &address);
+            mqsc(&nodes[FAR], &far)?;
+            mqsc(&nodes[NEAR], &near)?;
+        }
+        let bench = Self { args, nodes, links };
+        for row in rows {
+            let load = match row {
+                ChannelRow::Quiet => bench.quiet_load(1),
+                _ => bench.load(&queue(*row), WARM_UP),
+            };
+            bench.put_and_get(load).await?;
         }
         Ok(bench)
     }
 
-    pub(super) async fn measure(
-        &self,
-        invocation: &mut Invocation,
-        row: ChannelRow,
-    ) -> Result<Sample, Failure> {
-        let queue = queue(&objects(row));
+    pub(super) async fn measure(&self, row: ChannelRow) -> Result<Sample, Failure> {
+        let (queue, messages) = (queue(row), self.args.messages);
+        let load = self.load(&queue, messages);
         match row {
-            ChannelRow::Persistent => self.persistent(invocation, &queue).await,
-            ChannelRow::Cpu => self.cpu(invocation, &queue).await,
-            ChannelRow::Distance => self.distance(invocation, row, ROUND_TRIP).await,
-            ChannelRow::Wan => self.distance(invocation, row, WAN_ROUND_TRIP).await,
-            ChannelRow::Slow => self.slow(invocation, &queue).await,
-            ChannelRow::Fast => self.fast(invocation, &queue).await,
-            ChannelRow::Quiet => self.quiet(invocation).await,
-            ChannelRow::Reconnect => self.reconnect(invocation, &queue).await,
-            ChannelRow::Single => self.single(invocation, &queue).await,
+            ChannelRow::Persistent => {
+                let far = self.put_and_get(load).await?;
+                let near = self.put_and_get(self.load(NEAR_QUEUE, messages)).await?;
+                Ok(Sample::ratio(&far, &near))
+            }
+            ChannelRow::Fast => {
+                let mut fast = load.clone();
+                fast.nonpersistent = true;
+                let fast = self.put_and_get(fast).await?;
+                Ok(Sample::ratio(&fast, &self.put_and_get(load).await?))
+            }
+            ChannelRow::Cpu => self.cpu(load).await,
+            ChannelRow::Distance => self.distance(row, ROUND_TRIP).await,
+            ChannelRow::Wan => self.distance(row, WAN_ROUND_TRIP).await,
+            ChannelRow::Slow => self.slow(&queue).await,
+            ChannelRow::Quiet => self.quiet().await,
+            ChannelRow::Reconnect => self.reconnect(&queue).await,
+            ChannelRow::Single => self.single(&queue).await,
         }
     }
 
-    async fn persistent(
-        &self,
-        invocation: &mut Invocation,
-        queue: &str,
-    ) -> Result<Sample, Failure> {
-        let far = self.load(queue, self.args.messages)?;
-        let far = self.run(invocation, far, Workload::PutGet).await?;
-        let near = self.load(NEAR_QUEUE, self.args.messages)?;
-        let near = self.run(invocation, near, Workload::PutGet).await?;
-        Ok(Sample::ratio(&far, &near))
-    }
-
-    async fn fast(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
-        let persistent = self.load(queue, self.args.messages)?;
-        let fast = BenchArgs {
-            nonpersistent: true,
-            ..persistent.clone()
-        };
-        let fast = self.run(invocation, fast, Workload::PutGet).await?;
-        let persistent = self.run(invocation, persistent, Workload::PutGet).await?;
-        Ok(Sample::ratio(&fast, &persistent))
-    }
-
-    async fn single(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
+    async fn single(&self, queue: &str) -> Result<Sample, Failure> {
         let messages = (self.args.messages / ONE_BY_ONE_SHARE).max(1);
-        let channel = self.load(queue, messages)?;
-        let channel = self.run(invocation, channel, Workload::PutGet).await?;
-        let put = BenchArgs {
-            window: 1,
-            ..self.load(PUT_QUEUE, messages)?
-        };
-        let put = self.run(invocation, put, Workload::Put).await?;
-        Ok(Sample::ratio(&channel, &put))
+        let channel = self.put_and_get(self.load(queue, messages)).await?;
+        let mut put = self.load(PUT_QUEUE, messages);
+        put.window = 1;
+        Ok(Sample::ratio(
+            &channel,
+            &self.run(put, Workload::Put).await?,
+        ))
     }
 
-    async fn distance(
-        &self,
-        invocation: &mut Invocation,
-        row: ChannelRow,
-        round_trip: Duration,
-    ) -> Result<Sample, Failure> {
-        let relay = self.relay(row)?;
-        let messages = self.args.messages.saturating_mul(DISTANCE_LOADS);
-        let load = self.load(&queue(&objects(row)), messages)?;
-        relay.set_round_trip(round_trip);
-        let long = self.run(invocation, load.clone(), Workload::PutGet).await?;
-        relay.set_round_trip(Duration::ZERO);
-        let short = self.run(invocation, load, Workload::PutGet).await?;
-        Ok(Sample::ratio(&long, &short))
+    async fn distance(&self, row: ChannelRow, round_trip: Duration) -> Result<Sample, Failure> {
+        let load = self.load(
+            &queue(row),
+            self.args.messages.saturating_mul(DISTANCE_LOADS),
+        );
+        self.links[&row].set_round_trip(round_trip);
+        let long = self.put_and_get(load.clone()).await?;
+        self.links[&row].set_round_trip(Duration::ZERO);
+        Ok(Sample::ratio(&long, &self.put_and_get(load).await?))
     }
 
-    async fn quiet(&self, invocation: &mut Invocation) -> Result<Sample, Failure> {
-        let load = self.quiet_load(QUIET_SECONDS)?;
-        let measured = self.run(invocation, load, Workload::PutGet).await?;
-        let percent = |cpu: f64| cpu / measured.report.seconds * 100.0;
-        let [sender, receiver] = measured.cpu.map(percent);
+    async fn quiet(&self) -> Result<Sample, Failure> {
+        let Measured { report, cpu } = self.put_and_get(self.quiet_load(QUIET_SECONDS)).await?;
+        let [sender, receiver] = cpu.map(|cpu| cpu / report.seconds * 100.0);
         Ok(Sample {
             reached: sender + receiver,
             of: vec![("sender", sender), ("receiver", receiver)],
         })
     }
 
-    /// The messages are there before the channel starts, and are got when it has ended.
-    async fn cpu(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
-        let objects = objects(ChannelRow::Cpu);
-        let (channel, transmission_queue) = (channel(&objects), transmission_queue(&objects));
-        let near = client(invocation, &self.nodes.near).await?;
-        command(&near, &format!("STOP CHANNEL({channel})")).await?;
-        let load = self.load(queue, self.args.messages)?;
-        self.run(invocation, load.clone(), Workload::Put).await?;
-        let (before, began) = (self.nodes.cpu(), Instant::now());
-        command(&near, &format!("START CHANNEL({channel})")).await?;
-        while depth(&near, &transmission_queue).await? > 0 {
+    /// The messages are put before the channel starts, and are got when it has moved them all.
+    async fn cpu(&self, load: BenchArgs) -> Result<Sample, Failure> {
+        let (queue, near) = (load.queue.to_string(), self.nodes.client(NEAR).await?);
+        command(&near, &format!("STOP CHANNEL(QM1.{queue})")).await?;
+        self.run(load.clone(), Workload::Put).await?;
+        let threads = [NEAR, FAR].map(|node| network_seconds(&self.nodes[node]));
+        let (before, began) = (self.cpu_seconds(), Instant::now());
+        command(&near, &format!("START CHANNEL(QM1.{queue})")).await?;
+        while depth(&near, &format!("XMIT.{queue}")).await? > 0 {
             if began.elapsed() > PATIENCE {
-                let text = format!("transmission queue {transmission_queue} did not drain");
+                let text = format!("transmission queue XMIT.{queue} did not drain");
                 return Err(Failure::System(text));
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(DEPTH_POLL).await;
         }
-        let (after, seconds) = (self.nodes.cpu(), began.elapsed().as_secs_f64());
-        self.run(invocation, load, Workload::Get).await?;
-        #[allow(clippy::cast_precision_loss, reason = "a share, not a sum")]
-        let messages = self.args.messages as f64;
-        let each = |seconds: f64| seconds / messages * 1e6;
-        let [sender, receiver] = [0, 1].map(|n: usize| each(after[n].runtime_since(&before[n])));
-        let [near, far] = [0, 1].map(|n: usize| each(after[n].since(&before[n])));
+        let (after, seconds) = (self.cpu_seconds(), began.elapsed().as_secs_f64());
+        let each = |seconds: f64| seconds / float(self.args.messages) * 1e6;
+        // A thread that has ended is not counted.
+        let [sender, receiver] = [NEAR, FAR].map(|node| {
+            let now = network_seconds(&self.nodes[node]).into_iter();
+            each(
+                now.map(|(id, now)| now - threads[node].get(&id).unwrap_or(&0.0))
+                    .sum(),
+            )
+        });
+        let both = each(after[NEAR] - before[NEAR] + after[FAR] - before[FAR]);
+        self.run(load, Workload::Get).await?;
         Ok(Sample {
             reached: sender + receiver,
             of: vec![
                 ("sender", sender),
                 ("receiver", receiver),
-                ("both nodes", near + far),
-                ("rate", messages / seconds),
+                ("both nodes", both),
+                ("rate", float(self.args.messages) / seconds),
             ],
         })
     }
 
-    async fn reconnect(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
-        let near = client(invocation, &self.nodes.near).await?;
-        let far = client(invocation, &self.nodes.far).await?;
-        let (near, far) = (near.session().await?, far.session().await?);
-        let relay = self.relay(ChannelRow::Reconnect)?;
-        relay.cut().await;
+    async fn sessions(&self) -> Result<[Session; 2], Failure> {
+        Ok([
+            self.nodes.session(NEAR).await?,
+            self.nodes.session(FAR).await?,
+        ])
+    }
+
+    async fn reconnect(&self, queue: &str) -> Result<Sample, Failure> {
+        let ([near, far], link) = (self.sessions().await?, &self.links[&ChannelRow::Reconnect]);
+        // The link heals just after a retry has failed.
+        let refused = link.cut().recv_timeout(PATIENCE);
+        refused.map_err(|e| system("see the channel retry", e))?;
         let body = Bytes::from(vec![b'x'; self.args.size]);
         near.put(put(queue, &body, None), None).await?;
-        relay.heal();
+        link.heal();
         let healed = Instant::now();
         if far.get(get(queue, PATIENCE), None).await?.is_none() {
             return Err(Failure::System("the channel did not restart".to_owned()));
@@ -325,102 +312,76 @@ impl<'a> Bench<'a> {
         })
     }
 
-    async fn slow(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
-        let near = client(invocation, &self.nodes.near).await?;
-        let far = client(invocation, &self.nodes.far).await?;
-        let (near, far) = (near.session().await?, far.session().await?);
-        let relay = self.relay(ChannelRow::Slow)?;
-        relay.set_bytes_per_second(SLOW_BYTES_PER_SECOND);
-        let body = Bytes::from(vec![b'x'; SLOW_MESSAGE_BYTES as usize]);
-        let began = Instant::now();
+    async fn slow(&self, queue: &str) -> Result<Sample, Failure> {
+        let [near, far] = self.sessions().await?;
+        self.links[&ChannelRow::Slow].set_bytes_per_second(SLOW_BYTES_PER_SECOND);
+        let (body, began) = (Bytes::from(vec![b'x'; SLOW_MESSAGE_BYTES]), Instant::now());
         near.put(put(queue, &body, None), None).await?;
         if far.get(get(queue, PATIENCE), None).await?.is_none() {
             let text = "the message did not cross the slow link";
             return Err(Failure::System(text.to_owned()));
         }
         let seconds = began.elapsed().as_secs_f64();
-        let link = f64::from(SLOW_MESSAGE_BYTES) / f64::from(SLOW_BYTES_PER_SECOND);
+        let link = float(SLOW_MESSAGE_BYTES) / float(SLOW_BYTES_PER_SECOND);
         Ok(Sample {
             reached: seconds / link,
             of: vec![("seconds", seconds), ("link", link)],
         })
     }
 
-    fn relay(&self, row: ChannelRow) -> Result<&Relay, Failure> {
-        let relay = self.relays.get(&row);
-        relay.ok_or_else(|| Failure::System("no relay was started".to_owned()))
-    }
-
-    fn load(&self, queue: &str, messages: u64) -> Result<BenchArgs, Failure> {
-        Ok(BenchArgs {
-            queue: QueueName::new(queue).map_err(|e| Failure::System(e.to_string()))?,
-            clients: 1,
-            queues: 1,
-            size: self.args.size,
-            messages,
-            duration: None,
-            rate: None,
+    fn load(&self, queue: &str, messages: u64) -> BenchArgs {
+        BenchArgs {
             window: self.args.window,
-            persistent: true,
-            nonpersistent: false,
-            syncpoint: None,
-            keys: None,
             idle: self.args.idle,
             verify: true,
-            csv: false,
-        })
+            ..BenchArgs::of(queue, self.args.size, messages)
+        }
     }
 
     /// One message a second through each of the quiet channels.
-    fn quiet_load(&self, seconds: u64) -> Result<BenchArgs, Failure> {
-        Ok(BenchArgs {
+    fn quiet_load(&self, seconds: u64) -> BenchArgs {
+        BenchArgs {
             clients: QUIET_CHANNELS,
             queues: QUIET_CHANNELS,
             rate: Some(QUIET_CHANNELS),
-            ..self.load(&queue(&objects(ChannelRow::Quiet)), seconds)?
-        })
+            ..self.load(&queue(ChannelRow::Quiet), seconds)
+        }
     }
 
-    /// Puts on the first node, and gets where the messages go.
-    async fn run(
-        &self,
-        invocation: &mut Invocation,
-        load: BenchArgs,
-        workload: Workload,
-    ) -> Result<Measured, Failure> {
-        let Nodes { near, far, .. } = &self.nodes;
-        let target = if load.queue.as_str() == NEAR_QUEUE {
-            near
-        } else {
-            far
-        };
-        let nodes: &[&Node] = match workload {
-            Workload::Put => &[near],
+    fn cpu_seconds(&self) -> [f64; 2] {
+        [NEAR, FAR].map(|node| self.nodes[node].cpu_seconds())
+    }
+
+    async fn put_and_get(&self, load: BenchArgs) -> Result<Measured, Failure> {
+        self.run(load, Workload::PutGet).await
+    }
+
+    /// Puts on the first node, and gets where the messages arrive.
+    async fn run(&self, args: BenchArgs, workload: Workload) -> Result<Measured, Failure> {
+        let is_local = args.queue.as_str() == NEAR_QUEUE;
+        let target = if is_local { NEAR } else { FAR };
+        let nodes: &[usize] = match workload {
+            Workload::Put => &[NEAR],
             Workload::Get => &[target],
-            Workload::PutGet | Workload::RoundTrip => &[near, target],
+            Workload::PutGet | Workload::RoundTrip => &[NEAR, target],
         };
         let mut clients = Vec::new();
         for node in nodes {
-            for _ in 0..load.clients {
-                clients.push(client(invocation, node).await?);
+            for _ in 0..args.clients {
+                clients.push(self.nodes.client(*node).await?);
             }
         }
-        // Each node has one queue manager: no name is that one.
-        let gets_only = workload == Workload::Get;
-        let load = Load::new(load, gets_only, String::new(), Run::begin()?);
-        let load = Arc::new(load);
-        let before = self.nodes.cpu();
-        let tally = run_tasks(&load, workload, clients).await?;
-        let after = self.nodes.cpu();
+        // Each node has one queue manager, which the empty name selects.
+        let load = Load::begin(args, workload, String::new())?;
+        let before = self.cpu_seconds();
+        let tally = load.run(clients).await?;
+        let after = self.cpu_seconds();
         if workload != Workload::Put {
-            let client = client(invocation, target).await?;
-            look_at_rest(&client, &load, workload, "").await?;
+            load.check_queues(&self.nodes.client(target).await?).await?;
         }
-        let report = report_of(&load, workload, tally, 0.0);
-        judge(&report)?;
-        Ok(Measured {
-            report,
-            cpu: [0, 1].map(|n: usize| after[n].since(&before[n])),
-        })
+        let report = load.report(tally, 0.0);
+        report.check()?;
+        let cpu = [NEAR, FAR].map(|node| after[node] - before[node]);
+        Ok(Measured { report, cpu })
     }
 }

@@ -9,12 +9,7 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::{Invocation, now};
-
-#[derive(Debug, Serialize)]
-struct FileDocument {
-    certificates: Vec<CertificateDocument>,
-    revocation_lists: Vec<ListDocument>,
-}
+use crate::layout::document;
 
 #[derive(Debug, Serialize)]
 struct CertificateDocument {
@@ -40,14 +35,6 @@ struct ListDocument {
     next_update: Option<String>,
     status: &'static str,
     revoked: usize,
-}
-
-#[derive(Debug, Serialize)]
-struct MatchDocument {
-    matches: bool,
-    subject: String,
-    peer: String,
-    mismatch: Option<String>,
 }
 
 impl CertificateDocument {
@@ -133,9 +120,9 @@ pub(super) fn inspect(invocation: &mut Invocation, file: Option<PathBuf>) -> Res
     let certificates = found.certificates.into_iter().map(CertificateDocument::of);
     let lists = found.revocation_lists.into_iter().map(ListDocument::of);
     if !invocation.output.is_text() {
-        return invocation.output.document(&FileDocument {
-            certificates: certificates.collect(),
-            revocation_lists: lists.collect(),
+        return invocation.output.document(&document! {
+            certificates: Vec::from_iter(certificates),
+            revocation_lists: Vec::from_iter(lists),
         });
     }
     let blocks = certificates
@@ -166,11 +153,11 @@ pub(super) fn match_peer(invocation: &mut Invocation, peer: String) -> Result<()
         .and_then(|pattern| pattern.matches(subject, serial).err())
         .map(|mismatch| mismatch.to_string());
     if !invocation.output.is_text() {
-        invocation.output.document(&MatchDocument {
+        invocation.output.document(&document! {
             matches: mismatch.is_none(),
             subject: subject.to_string(),
-            peer: peer.clone(),
-            mismatch: mismatch.clone(),
+            peer: &peer,
+            mismatch: &mismatch,
         })?;
     } else if mismatch.is_none() {
         invocation

@@ -182,7 +182,7 @@ impl HealthDocument {
         skip_channels: bool,
     ) {
         let client = &client.clone().with_timeout(Some(ANSWER_TIMEOUT));
-        // A node that does not know the call has no uniform clusters. One that has failed shows in the calls below.
+        // A node that has failed shows in the calls below.
         let members = &if skip_channels {
             Vec::new()
         } else {
@@ -235,7 +235,7 @@ impl HealthDocument {
 pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
     let (members, needed) = settled_members(&connected.client).await?;
-    let replicas = connected.client.admin().replica_sets("").await?;
+    let replicas = connected.admin().replica_sets("").await?;
     let copies = Copies::ask(&connected.client, &replicas).await?;
     let mut health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
     let queue_managers = reachable_queue_managers(&members.members, &replicas);

@@ -13,7 +13,7 @@ pub(super) async fn run(
     level: Option<String>,
 ) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let (admin, node) = (connected.client.admin(), node.unwrap_or_default());
+    let (admin, node) = (connected.admin(), node.unwrap_or_default());
     let (node, level) = if let Some(level) = level {
         let request = SetLogLevelRequest {
             node,

@@ -2,44 +2,29 @@
 
 use std::path::Path;
 
-use ferrymq_qmgr::config::NodeConfig;
-use ferrymq_qmgr::{ForcedRecovery, RecoveryOptions, recover_definitions};
+use ferrymq_metadata::{ForcedRecovery, RecoveryOptions};
+use ferrymq_node::recover_definitions;
+use ferrymq_runtime::config::NodeConfig;
 use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::document;
 
-#[derive(Debug, Serialize)]
-struct RecoveredDocument<'a> {
-    node: &'a str,
-    last_index: u64,
-    last_change: Option<String>,
-    excluded: Vec<ExcludedDocument<'a>>,
-}
-
-#[derive(Debug, Serialize)]
-struct ExcludedDocument<'a> {
-    node: &'a str,
-    last_index: Option<u64>,
-    later: bool,
-    /// Why its definitions could not be compared.
-    problem: Option<&'a str>,
-}
-
-impl<'a> RecoveredDocument<'a> {
-    fn new(node: &'a str, copy: &'a ForcedRecovery) -> Self {
-        let excluded = copy.others.iter().map(|other| ExcludedDocument {
+fn document(node: &str, copy: &ForcedRecovery) -> impl Serialize {
+    let excluded = copy.others.iter().map(|other| {
+        document! {
             node: &other.node,
-            last_index: other.last_index.as_ref().ok().copied(),
+            last_index: other.last_index.as_ref().ok(),
             later: other.is_later,
-            problem: other.last_index.as_ref().err().map(String::as_str),
-        });
-        Self {
-            node,
-            last_index: copy.last_index,
-            last_change: copy.last_change.map(|time| time.to_string()),
-            excluded: excluded.collect(),
+            problem: other.last_index.as_ref().err(),
         }
+    });
+    document! {
+        node,
+        last_index: copy.last_index,
+        last_change: copy.last_change.map(|time| time.to_string()),
+        excluded: Vec::from_iter(excluded),
     }
 }
 
@@ -89,7 +74,7 @@ pub(super) async fn run(
         )));
     }
     if !output.is_text() {
-        return output.document(&RecoveredDocument::new(&node, &copy));
+        return output.document(&document(&node, &copy));
     }
     output.lines(comparison(&node, &copy))?;
     output.line(&format!(

@@ -52,17 +52,8 @@ pub(super) async fn run(invocation: &mut Invocation, yes: bool) -> Result<(), Fa
         all.problems.extend(found.problems);
     }
     if invocation.output.is_text() {
-        for Mismatch {
-            qmgr,
-            channel,
-            error,
-            ..
-        } in &all.channels
-        {
-            invocation
-                .output
-                .line(&format!("{channel} on {qmgr}: {error}"))?;
-        }
+        let line = |it: &Mismatch| format!("{} on {}: {}", it.channel, it.qmgr, it.error);
+        invocation.output.lines(all.channels.iter().map(line))?;
         invocation.output.lines(&all.problems)?;
     }
     let summary = format!(

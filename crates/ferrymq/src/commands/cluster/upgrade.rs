@@ -10,7 +10,7 @@ use crate::invocation::{Invocation, Retry};
 
 pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     if confirm {
         admin.call(ConfirmUpgradeRequest {}).await?;
     }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::RunMqscResponse;
-use ferrymq_client::{Client, ClientError};
 use ferrymq_mqsc::{Definition, Statement, Subject};
 use ferrymq_objects::{AttributeValue, KeptKind, ObjectKind};
+use ferrymq_operations::{Operations as _, PlanReport};
 use ferrymq_scripts::{Change, Rehearsal, protecting_records};
 use ferrymq_types::ReasonCode;
 
@@ -68,14 +69,10 @@ pub(super) async fn run(
         invocation.done = None;
     }
     let changes: Vec<_> = plan.0.iter().map(Step::document).collect();
-    for ChangeDocument {
-        subject, refused, ..
-    } in &changes
-    {
-        if let Some(why) = refused {
-            invocation
-                .output
-                .remark(&format!("{subject} was not changed: {why}"));
+    for change in &changes {
+        if let Some(why) = &change.refused {
+            let remark = format!("{} was not changed: {why}", change.subject);
+            invocation.output.remark(&remark);
         }
     }
     if !invocation.output.is_text() {
@@ -195,12 +192,7 @@ impl Plan {
         if steps.is_empty() {
             return Ok(Vec::new());
         }
-        let commands = statements.iter().map(ToString::to_string).collect();
-        let client = client_for_plan(invocation, connected, steps.len());
-        let (admin, seen) = (client.admin(), seen(based_on));
-        let report = admin
-            .check_plan(&connected.queue_manager(), commands, seen)
-            .await?;
+        let report = run_plan(invocation, connected, &statements, seen(based_on), true).await?;
         for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
@@ -256,18 +248,10 @@ impl Plan {
         if steps.is_empty() {
             return Ok(());
         }
-        let commands = statements.into_iter().map(|it| it.to_string()).collect();
-        let client = client_for_plan(invocation, connected, steps.len());
-        let (admin, queue_manager) = (client.admin(), connected.queue_manager());
         // For Ctrl-C and a timeout.
         invocation.done = Some(UNKNOWN.to_owned());
-        let report = match admin
-            .apply_plan(&queue_manager, commands, seen(based_on))
-            .await
-        {
-            Ok(report) => report,
-            Err(error) => return Err(unanswered(invocation, error)),
-        };
+        let report = run_plan(invocation, connected, &statements, seen(based_on), false).await;
+        let report = report.map_err(|error| unanswered(invocation, error))?;
         for remark in &report.remarks {
             invocation.output.remark(remark);
         }
@@ -297,13 +281,23 @@ impl Plan {
     }
 }
 
-pub(super) fn client_for_plan(
+/// Checks or applies commands as one plan, with a time limit that grows with their number.
+pub(super) async fn run_plan(
     invocation: &Invocation,
     connected: &Connected,
-    commands: usize,
-) -> Client {
-    let extra = TIME_PER_COMMAND.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
-    invocation.client_for_longer(connected, extra)
+    commands: &[impl ToString],
+    seen: Option<u64>,
+    dry_run: bool,
+) -> Result<PlanReport, ClientError> {
+    let extra = TIME_PER_COMMAND.saturating_mul(commands.len().try_into().unwrap_or(u32::MAX));
+    let client = invocation.client_for_longer(connected, extra);
+    let plan = ferrymq_operations::Plan {
+        queue_manager: connected.queue_manager(),
+        commands: commands.iter().map(ToString::to_string).collect(),
+        seen,
+        dry_run,
+    };
+    client.admin().run_plan(plan).await
 }
 
 /// 0 comes from a queue manager that has only just started.

@@ -16,13 +16,13 @@ use ferrymq_scripts::{
     is_refused_by_rule, newly_exposed, newly_withheld, read_script, translate,
 };
 use ferrymq_types::ReasonCode;
-use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
 use crate::commands::sugar::{queue_manager_name, succeeded};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::document;
 use crate::output::Output;
 use execution::Execution;
 
@@ -37,19 +37,6 @@ const UNSAFE_ORDER: &str = "nothing is imported, because the order of the comman
 
 /// The verdict on a command that was not tried.
 const NOT_RUN: &str = "not run";
-
-#[derive(Debug, Serialize)]
-struct ImportDocument {
-    lines: Vec<LineDocument>,
-    accepted: usize,
-    ignored: usize,
-    unsupported: usize,
-    wrong: usize,
-    not_run: usize,
-    dry_run: bool,
-    /// No command has run, because the script could expose messages.
-    cancelled: bool,
-}
 
 /// What is to be imported, as commands, and what no command is for.
 fn steps(from: Origin, text: &str, definitions: &Rehearsal) -> Result<Vec<Translated>, Failure> {
@@ -309,7 +296,7 @@ fn finish(
         text.extend((not_run > 0).then(|| format!(", {not_run} not run")));
         invocation.output.line(&text)?;
     } else {
-        invocation.output.document(&ImportDocument {
+        invocation.output.document(&document! {
             lines,
             accepted,
             ignored,

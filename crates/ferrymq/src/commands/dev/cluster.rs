@@ -6,8 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use ferrymq_qmgr::config::NodeConfig;
-use ferrymq_types::ClusterName;
+use ferrymq_runtime::config::NodeConfig;
 use futures::StreamExt as _;
 use futures::future::{join_all, try_join_all};
 use futures::stream::FuturesUnordered;
@@ -18,6 +17,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
+use crate::cli::DevArgs;
 use crate::commands::init::{self, ADMIN_CHANNEL, configuration_path, shell_word, topology};
 use crate::commands::serve::console::development_port;
 use crate::context::{Context, DEV_CONTEXT};
@@ -33,18 +33,16 @@ pub(super) async fn run(
     invocation: &mut Invocation,
     directory: &Path,
     count: u8,
-    port: Option<u16>,
-    replicas: Option<u8>,
-    uniform: Option<&ClusterName>,
+    args: &DevArgs,
 ) -> Result<(), Failure> {
     let shutdown = until_told_to_stop();
     let directory = &std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
-    prepare(directory, count, port, replicas, uniform)?;
+    prepare(directory, count, args)?;
     let nodes = (1..=count).map(|number| {
         Node::start(
             configuration_path(directory, number.into()),
-            development_port(port, number - 1),
+            development_port(args.port, number - 1),
         )
     });
     let mut nodes = nodes.collect::<Result<Vec<_>, _>>()?;
@@ -72,13 +70,8 @@ pub(super) async fn run(
 }
 
 /// Creates the cluster, or checks that the existing one is the one asked for.
-fn prepare(
-    directory: &Path,
-    count: u8,
-    port: Option<u16>,
-    replicas: Option<u8>,
-    uniform: Option<&ClusterName>,
-) -> Result<(), Failure> {
+fn prepare(directory: &Path, count: u8, args: &DevArgs) -> Result<(), Failure> {
+    let (port, replicas, uniform) = (args.port, args.replicas, args.uniform.as_ref());
     let first = configuration_path(directory, 1);
     if !first.exists() {
         let nodes = topology::plan(Some(count), &[], port, replicas)?;
@@ -118,19 +111,10 @@ async fn supervise(
     try_join_all(nodes.iter_mut().map(Node::ready)).await?;
     let output = &mut invocation.output;
     if output.is_text() {
-        for Node {
-            name,
-            qmgr,
-            address,
-            pid,
-            log,
-            ..
-        } in &*nodes
-        {
-            output.line(&format!(
-                "{qmgr} listens on {address} (TLS, {name}, pid {pid}, log {})",
-                log.display()
-            ))?;
+        for node in &*nodes {
+            let (name, pid, log) = (&node.name, node.pid, node.log.display());
+            let listens = format!("{} listens on {}", node.qmgr, node.address);
+            output.line(&format!("{listens} (TLS, {name}, pid {pid}, log {log})"))?;
         }
         output.line(&format!("data: {}", directory.display()))?;
         output.line(&format!(

@@ -8,19 +8,20 @@ use ferrymq_client::admin_wire::{
     BrowseMessagesRequest, MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse,
     ToForward, ToNowhere, ToOrigin, move_messages_request::To,
 };
+use ferrymq_client::wire::Death;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
 use ferrymq_operations::{Message, Operations as _, origin_text};
 use ferrymq_types::{
     ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, QueueName, ReasonCode,
 };
-use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::cli::HandlerArgs;
 use crate::commands::sugar::value;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry};
+use crate::invocation::{Connected, Invocation};
+use crate::layout::{document, given};
 use crate::output::plural;
 
 /// How often it looks whether messages have come.
@@ -35,8 +36,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
     if invocation.options.queue_manager.is_none() {
         invocation.options.queue_manager = table.input_queue_manager.clone().map(Into::into);
     }
-    let connected = invocation.connect(Retry::Yes).await?;
-    super::mention_other_members(invocation, &connected).await;
+    let connected = super::connect(invocation).await?;
 
     let queue = match args.queue.as_ref().or(table.input_queue.as_ref()) {
         Some(queue) => queue.to_string(),
@@ -45,7 +45,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
     let mut handler = Handler {
         connected,
         queue,
-        undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
+        undo_s: args.undo.seconds(),
         known: BTreeMap::new(),
         handled: 0,
         dry_run: args.dry_run,
@@ -95,7 +95,7 @@ async fn read(args: &HandlerArgs) -> Result<HandlerTable, Failure> {
 
 /// `DEADQ`.
 async fn dead_letter_queue(connected: &Connected) -> Result<String, Failure> {
-    let (admin, queue_manager) = (connected.client.admin(), connected.queue_manager());
+    let (admin, queue_manager) = (connected.admin(), connected.queue_manager());
     let answer = admin.run_mqsc(&queue_manager, "DISPLAY QMGR DEADQ").await?;
     let name = answer.objects.first().map(|qmgr| value(qmgr, "DEADQ"));
     name.filter(|name| !name.is_empty()).ok_or_else(|| {
@@ -151,38 +151,68 @@ impl Pass {
     }
 }
 
-/// What was done with a message, as JSON.
-#[derive(Debug, Serialize)]
-struct HandledDocument<'a> {
-    message_id: String,
-    origin_queue: &'a str,
-    origin_qmgr: &'a str,
-    origin_topic: Option<&'a str>,
-    origin_subscription: Option<&'a str>,
-    mqrc: u32,
-    /// The line of the rule.
-    rule: usize,
-    action: &'a str,
-    done: bool,
-    /// Why it could not be done.
-    refused: u32,
-    dry_run: bool,
-    /// The id for `dlq undo`.
-    operation: Option<&'a str>,
-}
-
-/// A dead message, as far as rules ask.
+/// A dead letter. Its origin and reason are those of its header, if it has one.
 struct Dead {
     identity: Identity,
-    position: u64,
-    queue: String,
-    queue_manager: String,
-    topic: Option<String>,
-    subscription: Option<String>,
-    reason: u32,
-    cause: String,
-    format: String,
+    death: Death,
+    message: Message,
+    /// The fields that rules can match.
     descriptor: MessageDescriptor,
+}
+
+impl Dead {
+    /// `None` if nothing says that it is dead.
+    fn new(message: Message) -> Option<Self> {
+        let mut death = message.death.clone()?;
+        if let Some(header) = &message.header {
+            death.queue.clone_from(&header.destination_queue);
+            death
+                .queue_manager
+                .clone_from(&header.destination_queue_manager);
+            death.reason = header.reason.get();
+        }
+        let d = message.descriptor.clone();
+        let identity = Identity {
+            id: MessageId::from_slice(&d.message_id)?,
+            origin: death.queue.clone(),
+            body_hash: xxh3_64(&message.body),
+            copy: 0,
+        };
+        let descriptor = MessageDescriptor {
+            persistence: if message.is_persistent() {
+                Persistence::Persistent
+            } else {
+                Persistence::NonPersistent
+            },
+            feedback: d.feedback,
+            message_type: MessageType::new(d.message_type).unwrap_or_default(),
+            put_application_type: ApplicationType::new(d.put_application_type),
+            put_application_name: d.put_application_name,
+            application_identity_data: d.application_identity_data,
+            reply_to_queue: d.reply_to_queue,
+            reply_to_queue_manager: d.reply_to_queue_manager,
+            user_identifier: d.user_identifier,
+            ..MessageDescriptor::default()
+        };
+        Some(Self {
+            identity,
+            death,
+            message,
+            descriptor,
+        })
+    }
+
+    fn subject(&self) -> Subject<'_> {
+        Subject {
+            operation: "",
+            origin_queue: &self.death.queue,
+            origin_queue_manager: &self.death.queue_manager,
+            reason: self.death.reason,
+            cause: &self.death.cause,
+            format: self.message.format(),
+            descriptor: &self.descriptor,
+        }
+    }
 }
 
 impl Handler {
@@ -221,7 +251,7 @@ impl Handler {
             filter: Some(MoveFilter::default()),
             ..BrowseMessagesRequest::default()
         };
-        let mut found = self.connected.client.admin().stream(request).await?;
+        let mut found = self.connected.admin().stream(request).await?;
         let mut pass = Pass::default();
         let mut copies: BTreeMap<Identity, u32> = BTreeMap::new();
         while let Some(answer) = found.next().await? {
@@ -304,24 +334,22 @@ impl Handler {
         }
         self.handled = self.handled.saturating_add(u64::from(refused.is_none()));
         invocation.done = Some(format!("{} handled", plural(self.handled, "message")));
-        let document = HandledDocument {
-            message_id: dead.identity.id.to_string(),
-            origin_queue: &dead.queue,
-            origin_qmgr: &dead.queue_manager,
-            origin_topic: dead.topic.as_deref(),
-            origin_subscription: dead.subscription.as_deref(),
-            mqrc: dead.reason,
-            rule: rule.line,
-            action,
-            done: refused.is_none(),
-            refused: refused.map_or(0, ReasonCode::get),
-            dry_run: self.dry_run,
-            operation: Some(self.last.operation.as_str())
-                .filter(|id| !id.is_empty() && refused.is_none()),
-        };
-        let output = &mut invocation.output;
+        let (id, line, output) = (dead.identity.id, rule.line, &mut invocation.output);
         if !output.is_text() {
-            output.record(&document)?;
+            output.record(&document! {
+                message_id: id.to_string(),
+                origin_queue: &dead.death.queue,
+                origin_qmgr: &dead.death.queue_manager,
+                origin_topic: dead.message.facts.topic(),
+                origin_subscription: dead.message.facts.subscription(),
+                mqrc: dead.death.reason,
+                rule: line,
+                action,
+                done: refused.is_none(),
+                refused: refused.map_or(0, ReasonCode::get),
+                dry_run: self.dry_run,
+                operation: given(&self.last.operation).filter(|_| refused.is_none()),
+            })?;
             return output.flush();
         }
         let said = match refused {
@@ -329,13 +357,12 @@ impl Handler {
             None => action.to_owned(),
             Some(reason) => format!("{action} is refused: {reason}"),
         };
-        let queue = origin_text(
-            &dead.queue,
-            document.origin_topic,
-            document.origin_subscription,
-        )
-        .replace(char::is_control, "?");
-        let (id, line) = (&document.message_id, rule.line);
+        let (topic, subscription) = (
+            dead.message.facts.topic(),
+            dead.message.facts.subscription(),
+        );
+        let queue = origin_text(&dead.death.queue, topic.as_deref(), subscription.as_deref());
+        let queue = queue.replace(char::is_control, "?");
         output.line(&format!("{id}\t{queue}\tline {line}\t{said}"))?;
         output.flush()
     }
@@ -358,10 +385,10 @@ impl Handler {
                     Target::Destination => destination.to_owned(),
                     Target::Reply => reply.to_owned(),
                 };
-                let queue = name(queue, &dead.queue, &d.reply_to_queue);
-                let queue_manager = queue_manager
-                    .as_ref()
-                    .map(|target| name(target, &dead.queue_manager, &d.reply_to_queue_manager));
+                let queue = name(queue, &dead.death.queue, &d.reply_to_queue);
+                let queue_manager = queue_manager.as_ref().map(|target| {
+                    name(target, &dead.death.queue_manager, &d.reply_to_queue_manager)
+                });
                 let to = ToForward {
                     queue,
                     queue_manager: queue_manager.unwrap_or_default(),
@@ -380,7 +407,7 @@ impl Handler {
             to: Some(to),
             filter: Some(MoveFilter {
                 message_id: Some(Bytes::copy_from_slice(dead.identity.id.as_bytes())),
-                positions: vec![dead.position],
+                positions: vec![dead.message.position],
                 ..MoveFilter::default()
             }),
             limit: Some(1),
@@ -391,7 +418,7 @@ impl Handler {
             expiry: MoveExpiry::Remaining.into(),
             keep_cycles: true,
         };
-        let mut answers = self.connected.client.admin().stream(request).await?;
+        let mut answers = self.connected.admin().stream(request).await?;
         let mut refused = Some(ReasonCode::NO_MSG_AVAILABLE);
         while let Some(answer) = answers.next().await? {
             let why = answer.refusals.first();
@@ -402,67 +429,5 @@ impl Handler {
             self.last = answer;
         }
         Ok(refused)
-    }
-}
-
-impl Dead {
-    /// `None` if nothing says that it is dead.
-    fn new(message: Message) -> Option<Self> {
-        let format = message.format().to_owned();
-        let persistence = if message.is_persistent() {
-            Persistence::Persistent
-        } else {
-            Persistence::NonPersistent
-        };
-        let (d, death) = (message.descriptor, message.death?);
-        // For the rules, the header counts before the record.
-        let (queue, queue_manager, reason) = match message.header {
-            Some(h) => (
-                h.destination_queue,
-                h.destination_queue_manager,
-                h.reason.get(),
-            ),
-            None => (death.queue, death.queue_manager, death.reason),
-        };
-        Some(Self {
-            identity: Identity {
-                id: MessageId::from_slice(&d.message_id)?,
-                origin: queue.clone(),
-                body_hash: xxh3_64(&message.body),
-                copy: 0,
-            },
-            position: message.position,
-            queue,
-            queue_manager,
-            reason,
-            topic: message.facts.topic(),
-            subscription: message.facts.subscription(),
-            cause: death.cause,
-            format,
-            descriptor: MessageDescriptor {
-                persistence,
-                feedback: d.feedback,
-                message_type: MessageType::new(d.message_type).unwrap_or_default(),
-                put_application_type: ApplicationType::new(d.put_application_type),
-                put_application_name: d.put_application_name,
-                application_identity_data: d.application_identity_data,
-                reply_to_queue: d.reply_to_queue,
-                reply_to_queue_manager: d.reply_to_queue_manager,
-                user_identifier: d.user_identifier,
-                ..MessageDescriptor::default()
-            },
-        })
-    }
-
-    fn subject(&self) -> Subject<'_> {
-        Subject {
-            operation: "",
-            origin_queue: &self.queue,
-            origin_queue_manager: &self.queue_manager,
-            reason: self.reason,
-            cause: &self.cause,
-            format: &self.format,
-            descriptor: &self.descriptor,
-        }
     }
 }

@@ -80,7 +80,7 @@ pub(super) async fn run(
                 queue: queue.to_string(),
                 messages: next_batch(&mut messages),
             };
-            let answer = connected.client.admin().call(request).await?;
+            let answer = connected.admin().call(request).await?;
             imported += answer.imported;
             let done = format!("{} imported", plural(imported, "message"));
             if answer.reason != 0 {
@@ -161,7 +161,7 @@ async fn skip_present(
         ..BrowseMessagesRequest::default()
     };
     let mut present: BTreeMap<Identity, u64> = BTreeMap::new();
-    let mut answers = connected.client.admin().stream(request).await?;
+    let mut answers = connected.admin().stream(request).await?;
     loop {
         let answer = match answers.next().await {
             Ok(Some(answer)) => answer,

@@ -6,98 +6,60 @@ use ferrymq_client::admin_wire::{
     Job, JobControl, MoveExpiry, MoveMessagesRequest, PlanJobRequest, ToOrigin,
     move_messages_request::To,
 };
-use ferrymq_operations::{Operations as _, Reach};
-use ferrymq_types::{QueueName, ReasonCode, Timestamp};
+use ferrymq_operations::{Operations as _, Reach, job_request};
+use ferrymq_types::{QueueName, ReasonCode};
 use serde::Serialize;
 
 use super::relocate::{explain_refusal, summary, would_be_moved};
 use crate::cli::{JobArgs, JobCommand};
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::{Table, document, given, or_dash, table, time};
 
-/// A job as JSON.
-#[derive(Debug, Serialize)]
-struct JobDocument<'a> {
-    id: u32,
-    state: &'a str,
-    queue: &'a str,
-    /// Null: each to where it failed.
-    target: Option<&'a str>,
-    who: &'a str,
-    why: &'a str,
-    examined: u64,
-    moved: u64,
-    left: u64,
-    consumed: u64,
-    died: u64,
-    gone: u64,
-    forwarded: u64,
-    undone: u64,
-    mqrc: Option<u32>,
-    mqrc_name: Option<&'static str>,
-    created: String,
-    started: Option<String>,
-    ended: Option<String>,
+fn reason(job: &Job) -> Option<ReasonCode> {
+    (job.reason != 0).then(|| ReasonCode::new(job.reason))
 }
 
-impl<'a> JobDocument<'a> {
-    fn new(job: &'a Job) -> Self {
-        let time = |millis: u64| (millis > 0).then(|| Timestamp::from_millis(millis).to_string());
-        let mqrc = (job.reason != 0).then_some(job.reason);
-        Self {
-            id: job.id,
-            state: &job.state,
-            queue: &job.queue,
-            target: (!job.target.is_empty()).then_some(job.target.as_str()),
-            who: &job.who,
-            why: &job.why,
-            examined: job.examined,
-            moved: job.moved,
-            left: job.left,
-            consumed: job.consumed,
-            died: job.died,
-            gone: job.gone,
-            forwarded: job.forwarded,
-            undone: job.undone,
-            mqrc,
-            mqrc_name: mqrc.and_then(|code| ReasonCode::new(code).name()),
-            created: time(job.created_ms).unwrap_or_default(),
-            started: time(job.started_ms),
-            ended: time(job.ended_ms),
-        }
-    }
-
-    fn row(&self) -> Vec<String> {
-        let numbers = [self.moved, self.consumed, self.died, self.left, self.undone];
-        let mut row = vec![
-            self.id.to_string(),
-            self.state.to_owned(),
-            self.queue.to_owned(),
-            self.target.unwrap_or("origin").to_owned(),
-        ];
-        row.extend(numbers.map(|number| number.to_string()));
-        row.push(
-            self.mqrc
-                .map_or_else(|| "-".to_owned(), |code| ReasonCode::new(code).to_string()),
-        );
-        row.push(self.forwarded.to_string());
-        row
+fn document(job: &Job) -> impl Serialize {
+    let moment = |millis: u64| (millis > 0).then(|| time(millis));
+    document! {
+        id: job.id,
+        state: &job.state,
+        queue: &job.queue,
+        target: given(&job.target),
+        who: &job.who,
+        why: &job.why,
+        examined: job.examined,
+        moved: job.moved,
+        left: job.left,
+        consumed: job.consumed,
+        died: job.died,
+        gone: job.gone,
+        forwarded: job.forwarded,
+        undone: job.undone,
+        mqrc: reason(job).map(ReasonCode::get),
+        mqrc_name: reason(job).and_then(ReasonCode::name),
+        created: moment(job.created_ms).unwrap_or_default(),
+        started: moment(job.started_ms),
+        ended: moment(job.ended_ms),
     }
 }
 
-const HEADING: &[&str] = &[
-    "JOB",
-    "STATE",
-    "QUEUE",
-    "TO",
-    "MOVED",
-    "CONSUMED",
-    "DIED",
-    "LEFT",
-    "UNDONE",
-    "REASON",
-    "FORWARDED",
-];
+fn table(jobs: &[Job]) -> Table {
+    table!(jobs, |job| {
+        "JOB" => job.id,
+        "STATE" => job.state,
+        "QUEUE" => job.queue,
+        "TO" => given(&job.target).unwrap_or("origin"),
+        "MOVED" => job.moved,
+        "CONSUMED" => job.consumed,
+        "DIED" => job.died,
+        "LEFT" => job.left,
+        "UNDONE" => job.undone,
+        "REASON" => or_dash(reason(job)),
+        "FORWARDED" => job.forwarded,
+    })
+}
 
 pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Result<(), Failure> {
     let (id, control) = match command {
@@ -110,32 +72,22 @@ pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Res
         JobCommand::Undo { id } => (id, JobControl::Undo),
     };
     let connected = invocation.connect(Retry::Yes).await?;
-    let job = connected
-        .client
-        .admin()
-        .control_job(&connected.queue_manager(), id, control)
-        .await?;
-    show(invocation, &job)
+    let (admin, name) = (connected.admin(), connected.queue_manager());
+    show(invocation, &admin.control_job(&name, id, control).await?)
 }
 
 async fn list(invocation: &mut Invocation, id: Option<u32>) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let jobs = connected
-        .client
-        .admin()
-        .jobs(&connected.queue_manager())
-        .await?;
+    let jobs = connected.admin().jobs(&connected.queue_manager()).await?;
     let Some(id) = id else {
-        let documents: Vec<JobDocument<'_>> = jobs.iter().map(JobDocument::new).collect();
         let output = &mut invocation.output;
         if !output.is_text() {
-            return output.document(&documents);
+            return output.document(&Vec::from_iter(jobs.iter().map(document)));
         }
-        if documents.is_empty() {
+        if jobs.is_empty() {
             return Err(Failure::NothingThere("there are no jobs".to_owned()));
         }
-        let rows: Vec<Vec<String>> = documents.iter().map(JobDocument::row).collect();
-        return output.table(HEADING, &rows);
+        return table(&jobs).print(output);
     };
     match jobs.iter().find(|job| job.id == id) {
         Some(job) => show(invocation, job),
@@ -144,7 +96,6 @@ async fn list(invocation: &mut Invocation, id: Option<u32>) -> Result<(), Failur
 }
 
 fn show(invocation: &mut Invocation, job: &Job) -> Result<(), Failure> {
-    let document = JobDocument::new(job);
     let output = &mut invocation.output;
     let left = job
         .moved
@@ -156,35 +107,34 @@ fn show(invocation: &mut Invocation, job: &Job) -> Result<(), Failure> {
         ));
     }
     if output.is_text() {
-        output.table(HEADING, &[document.row()])
+        table(std::slice::from_ref(job)).print(output)
     } else {
-        output.document(&document)
+        output.document(&document(job))
     }
 }
 
 /// Says what would go and what could not, and makes the job.
 async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure> {
-    let mut filter = args.filter.to_wire(now())?;
+    let mut filter = args.filter.to_wire()?;
     if filter.contains.is_some() || filter.operation.is_some() {
         let text = "a job cannot use --contains or --operation; select messages with --cause, --reason or --where";
         return Err(Failure::Usage(text.to_owned()));
     }
-    let connected = invocation.connect(Retry::Yes).await?;
-    super::mention_other_members(invocation, &connected).await;
-    let queue_manager = connected.queue_manager();
+    let connected = super::connect(invocation).await?;
+
     if let Some(text) = filter.cause_text.take() {
         filter.cause_hash = Some(only_cause(&connected, args.queue.as_str(), &text).await?);
     }
-    let expiry = MoveExpiry::from(args.expiry);
+
     let to = match &args.to {
         Some(target) => To::Target(target.to_string()),
         None => To::Origin(ToOrigin {}),
     };
     let trial = MoveMessagesRequest {
-        queue_manager: queue_manager.clone(),
+        queue_manager: connected.queue_manager(),
         queue: args.queue.to_string(),
         to: Some(to),
-        filter: Some(filter.clone()),
+        filter: Some(filter),
         limit: args.first,
         ..MoveMessagesRequest::default()
     };
@@ -204,30 +154,18 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
     if args.canary.is_empty() && args.rate.is_none() {
         invocation.output.remark("warning: without --canary or --rate the job sends all messages before --gate can stop it");
     }
-    let job = connected
-        .client
-        .admin()
-        .plan_job(PlanJobRequest {
-            queue_manager,
-            queue: args.queue.to_string(),
-            target: args
-                .to
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
-            filter: Some(filter),
-            limit: args.first,
-            rate: args.rate,
-            canary: args.canary.clone(),
-            gate: Some(args.gate),
-            expiry: expiry.into(),
-            keep_cycles: args.keep_cycles,
-            why: args.why.clone(),
-        })
-        .await?;
+    let request = PlanJobRequest {
+        rate: args.rate,
+        gate: Some(args.gate),
+        expiry: MoveExpiry::from(args.expiry).into(),
+        keep_cycles: args.keep_cycles,
+        why: args.why.clone(),
+        ..job_request(trial, args.canary.clone())?
+    };
+    let job = connected.admin().plan_job(request).await?;
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&JobDocument::new(&job));
+        return output.document(&document(&job));
     }
     output.line(&summary(&found, "move", true))?;
     if let Some(rate) = args.rate {

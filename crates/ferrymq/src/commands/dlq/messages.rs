@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, ReadMessageResponse};
-use ferrymq_client::{ClientError, wire};
 use ferrymq_operations::{Message, Operations as _};
 use ferrymq_types::{MessageId, QueueName, ReasonCode};
 use serde::Serialize;
 
+use super::reason;
 use super::relocate::{match_count, no_match};
-use super::{origin, reason, time};
 use crate::cli::MessageFilter;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
-use crate::message::{Decoding, MessageDocument, Place};
+use crate::invocation::{Connected, Invocation};
+use crate::layout::{Table, document, given, or_dash, time};
+use crate::message::{Decoding, Place, dead_since};
 use crate::output::{Output, plural};
 use crate::progress::Progress;
 
@@ -34,154 +35,113 @@ const HEADING: &[&str] = &[
 const ROWS: usize = 256;
 
 /// A message as JSON, with what the dead-letter service knows about it.
-#[derive(Debug, Serialize)]
-struct Document<'a> {
-    #[serde(flatten)]
-    message: MessageDocument<'a>,
-    state: &'a str,
-    due: Option<String>,
-    last_cause: Option<&'a str>,
-    operation: Option<&'a str>,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    difference: &'a str,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    record: String,
-    #[serde(skip)]
-    descriptor: &'a wire::MessageDescriptor,
+fn document<'a>(
+    connected: &'a Connected,
+    found: &'a ReadMessageResponse,
+    message: &'a Message,
+    decoding: Decoding,
+) -> impl Serialize {
+    let place = Place {
+        queue: &found.queue,
+        queue_manager: connected.queue_manager_if_said(),
+        position: Some(found.position),
+        held: Some(found.held),
+    };
+    let record = (!found.record.is_empty()).then(|| BASE64_STANDARD.encode(&found.record));
+    document! {
+        #[serde(flatten)]
+        message: crate::message::document(place, message, decoding),
+        state: &found.state,
+        due: due(found),
+        last_cause: given(&found.last_cause),
+        operation: given(&found.operation),
+        #[serde(flatten)]
+        difference: given(&found.difference).map(|difference| document! { difference }),
+        #[serde(flatten)]
+        record: record.map(|record| document! { record }),
+    }
 }
 
-impl<'a> Document<'a> {
-    fn new(
-        connected: &'a Connected,
-        found: &'a ReadMessageResponse,
-        message: &'a Message,
-        decoding: Decoding,
-    ) -> Self {
-        let place = Place {
-            queue: &found.queue,
-            queue_manager: connected.queue_manager_if_said(),
-            position: Some(found.position),
-            held: Some(found.held),
-        };
-        let given = |text: &'a str| (!text.is_empty()).then_some(text);
-        Self {
-            message: MessageDocument::new(place, message, decoding),
-            state: &found.state,
-            due: (found.due_ms > 0).then(|| time(found.due_ms)),
-            last_cause: given(&found.last_cause),
-            operation: given(&found.operation),
-            difference: &found.difference,
-            record: BASE64_STANDARD.encode(&found.record),
-            descriptor: &message.descriptor,
-        }
-    }
+fn due(found: &ReadMessageResponse) -> Option<String> {
+    (found.due_ms > 0).then(|| time(found.due_ms))
+}
 
-    fn origin(&self) -> Option<String> {
-        let dead = self.message.dead_letter.as_ref()?;
-        Some(origin(
-            (&dead.origin_queue, &dead.origin_qmgr),
-            dead.facts.topic().as_deref(),
-            dead.facts.subscription().as_deref(),
-        ))
-    }
+fn origin(message: &Message) -> Option<String> {
+    let (death, facts) = (message.death.as_ref()?, &message.facts);
+    Some(super::origin(
+        (&death.queue, &death.queue_manager),
+        facts.topic().as_deref(),
+        facts.subscription().as_deref(),
+    ))
+}
 
-    fn cause(&self) -> Option<&str> {
-        let dead = self.message.dead_letter.as_ref();
-        dead.and_then(|dead| dead.cause.as_deref())
-            .or(self.last_cause)
-    }
+fn cause<'a>(found: &'a ReadMessageResponse, message: &'a Message) -> Option<&'a str> {
+    let of_death = message.death.as_ref().and_then(|it| given(&it.cause));
+    of_death.or(given(&found.last_cause))
+}
 
-    fn row(&self) -> Vec<String> {
-        let dead = self.message.dead_letter.as_ref();
-        let cells = [
-            Some(self.message.message_id.clone()),
-            dead.and_then(|d| d.time.clone()),
-            self.origin(),
-            dead.map(|d| reason(d.mqrc)),
-            self.cause().map(str::to_owned),
-            Some(self.state.to_owned()),
-            Some(self.descriptor.backout_count.to_string()),
-            self.due.clone(),
-            self.message.jms_message_id.clone(),
-        ];
-        cells
-            .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
-            .into()
-    }
+fn row(found: &ReadMessageResponse, message: &Message) -> Vec<String> {
+    vec![
+        message.id(),
+        or_dash(dead_since(message)),
+        or_dash(origin(message)),
+        or_dash(message.death.as_ref().map(|it| reason(it.reason))),
+        or_dash(cause(found, message)),
+        found.state.clone(),
+        message.descriptor.backout_count.to_string(),
+        or_dash(due(found)),
+        or_dash(message.jms_id()),
+    ]
+}
 
-    /// State and history, one fact a line.
-    fn summary(&self, queue: &str) -> Vec<String> {
-        let dead = self.message.dead_letter.as_ref();
-        let record = self.descriptor.failure.as_ref();
-        let death = record.and_then(|record| record.current.as_ref());
-        let removed = record.and_then(|record| record.removed.as_ref());
-        let mut facts = vec![
-            ("State", Some(format!("{}, on {queue}", self.state))),
-            ("JMS message id", self.message.jms_message_id.clone()),
-            ("Trace id", self.message.trace_id.clone()),
-            ("Next delivery", self.due.clone()),
-            ("Origin", self.origin()),
-            ("Reason", dead.map(|d| ReasonCode::new(d.mqrc).to_string())),
-            ("Cause", self.cause().map(str::to_owned)),
-        ];
-        let labelled = dead.iter().flat_map(|dead| dead.facts.labelled());
-        facts.extend(labelled.map(|(label, value)| (label, Some(value.to_string()))));
-        facts.extend([
-            ("Dead-lettered at", dead.and_then(|d| d.time.clone())),
-            ("Dead-lettered by", death.map(|death| death.by.clone())),
-            (
-                "Last consumer",
-                death.map(|death| death.last_consumer.clone()),
-            ),
-            (
-                "Failed deliveries",
-                Some(self.descriptor.backout_count.to_string()),
-            ),
-            (
-                "Failed deliveries in all cycles",
-                death
-                    .and(record)
-                    .map(|record| record.total_failed.to_string()),
-            ),
-            (
-                "Retries by operators",
-                record
-                    .filter(|_| self.state != "replaced")
-                    .map(|record| record.redrive_count.to_string()),
-            ),
-            (
-                "Removed",
-                removed.map(|r| {
-                    format!(
-                        "from {} by {}, restorable until {}",
-                        r.from,
-                        r.by,
-                        time(r.until_ms)
-                    )
-                }),
-            ),
-        ]);
-        let known = facts.into_iter().filter_map(|(name, value)| {
-            Some(format!(
-                "{name}: {}",
-                value.filter(|value| !value.is_empty())?
-            ))
-        });
-        let mut lines: Vec<String> = known.collect();
-        if self.state == "replaced" {
-            lines.push("An edited version was retried in its place:".to_owned());
-            lines.extend(self.difference.lines().map(str::to_owned));
-        }
-        lines
+/// State and history, one fact a line.
+fn summary(found: &ReadMessageResponse, message: &Message) -> Vec<String> {
+    let record = message.descriptor.failure.as_ref();
+    let recorded = record.and_then(|record| record.current.as_ref());
+    let mut lines = vec![format!("State: {}, on {}", found.state, found.queue)];
+    let mut add = |label: &str, value: Option<String>| {
+        let value = value.filter(|value| !value.is_empty());
+        lines.extend(value.map(|value| format!("{label}: {value}")));
+    };
+    add("JMS message id", message.jms_id());
+    add("Trace id", message.trace_id());
+    add("Next delivery", due(found));
+    add("Origin", origin(message));
+    let reason = message.death.as_ref().map(|it| ReasonCode::new(it.reason));
+    add("Reason", reason.map(|reason| reason.to_string()));
+    add("Cause", cause(found, message).map(str::to_owned));
+    for (label, value) in message.facts.labelled().filter(|_| reason.is_some()) {
+        add(label, Some(value.to_string()));
     }
+    add("Dead-lettered at", dead_since(message));
+    add("Dead-lettered by", recorded.map(|it| it.by.clone()));
+    add("Last consumer", recorded.map(|it| it.last_consumer.clone()));
+    let failed = message.descriptor.backout_count;
+    add("Failed deliveries", Some(failed.to_string()));
+    let in_all = recorded.and(record).map(|it| it.total_failed.to_string());
+    add("Failed deliveries in all cycles", in_all);
+    let is_replaced = found.state == "replaced";
+    let retries = record.map(|record| record.redrive_count.to_string());
+    add("Retries by operators", retries.filter(|_| !is_replaced));
+    if let Some(removed) = record.and_then(|record| record.removed.as_ref()) {
+        let (from, by, until) = (&removed.from, &removed.by, time(removed.until_ms));
+        lines.push(format!(
+            "Removed: from {from} by {by}, restorable until {until}"
+        ));
+    }
+    if is_replaced {
+        lines.push("An edited version was retried in its place:".to_owned());
+        lines.extend(found.difference.lines().map(str::to_owned));
+    }
+    lines
 }
 
 /// Leaves out the last column if no message has a JMS id.
-fn write_table(output: &mut Output, mut rows: Vec<Vec<String>>) -> Result<(), Failure> {
+fn write_table(output: &mut Output, rows: Vec<Vec<String>>) -> Result<(), Failure> {
     let has_ids = rows.iter().filter_map(|row| row.last()).any(|id| id != "-");
-    let columns = HEADING.len() - usize::from(!has_ids);
-    rows.iter_mut().for_each(|row| row.truncate(columns));
-    output.table(&HEADING[..columns], &rows)
+    let heading = HEADING.to_vec();
+    let table = Table { heading, rows }.optional("JMS MESSAGE ID", has_ids);
+    table.print(output)
 }
 
 /// Writes the messages that match a filter: as rows, as documents, or as an export. Without a queue, it searches all that have dead letters.
@@ -192,9 +152,8 @@ pub(super) async fn browse(
     limit: Option<u64>,
     decoding: Decoding,
 ) -> Result<(), Failure> {
-    let filter = filter.to_wire(now())?;
-    let connected = invocation.connect(Retry::Yes).await?;
-    super::mention_other_members(invocation, &connected).await;
+    let filter = filter.to_wire()?;
+    let connected = super::connect(invocation).await?;
     let export = decoding == Decoding::Exact;
     let queues = if let Some(queue) = queue {
         BTreeSet::from([queue.to_string()])
@@ -219,7 +178,7 @@ pub(super) async fn browse(
             export,
             ..BrowseMessagesRequest::default()
         };
-        let mut answers = connected.client.admin().stream(request).await?;
+        let mut answers = connected.admin().stream(request).await?;
         let before = (examined, skipped);
         while let Some(answer) = answers.next().await? {
             examined = answer.examined.saturating_add(before.0);
@@ -231,12 +190,12 @@ pub(super) async fn browse(
                 continue;
             };
             let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
-            let document = Document::new(&connected, &found, &message, decoding);
+
             let output = &mut invocation.output;
             if export || !output.is_text() {
-                output.record(&document)?;
+                output.record(&document(&connected, &found, &message, decoding))?;
             } else {
-                rows.push(document.row());
+                rows.push(row(&found, &message));
             }
             if rows.len() == ROWS {
                 write_table(output, std::mem::take(&mut rows))?;
@@ -273,7 +232,6 @@ pub(super) async fn find(
     id: MessageId,
 ) -> Result<ReadMessageResponse, Failure> {
     let found = connected
-        .client
         .admin()
         .read_message(&connected.queue_manager(), id)
         .await;
@@ -287,14 +245,13 @@ pub(super) async fn find(
 }
 
 pub(super) async fn show(invocation: &mut Invocation, id: MessageId) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes).await?;
-    super::mention_other_members(invocation, &connected).await;
+    let connected = super::connect(invocation).await?;
     let mut found = find(&connected, id).await?;
     let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
-    let document = Document::new(&connected, &found, &message, Decoding::Readable);
+    let document = document(&connected, &found, &message, Decoding::Readable);
     let output = &mut invocation.output;
     if output.is_text() {
-        output.lines(document.summary(&found.queue))?;
+        output.lines(summary(&found, &message))?;
     }
     output.document(&document)
 }

@@ -17,27 +17,26 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_deadletter::Alert;
-use ferrymq_operations::{Operations as _, origin_text};
+use ferrymq_operations::{Operations as _, cause_hash_text, group_label, origin_text};
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
 use crate::cli::{DlqCommand, JobCommand, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand};
 use crate::commands::account;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, now};
+use crate::layout::{document, given, or_dash, table, time};
 use crate::message::Decoding;
 use messages::{browse, show};
-pub(crate) use reach::mention_other_members;
+pub(crate) use reach::connect;
 pub(crate) use relocate::relocate;
 
 pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Result<(), Failure> {
     let (queue, to, filter, options) = match command {
         DlqCommand::List => return list(invocation).await,
         DlqCommand::Groups { queue } => {
-            return groups(invocation, |q| {
-                queue.as_ref().is_none_or(|queue| queue == q)
-            })
-            .await;
+            let is_wanted = |it: &QueueName| queue.as_ref().is_none_or(|queue| queue == it);
+            return groups(invocation, is_wanted).await;
         }
         DlqCommand::Browse {
             queue,
@@ -128,51 +127,31 @@ pub(crate) async fn purge(
     queue: &QueueName,
     args: &PurgeArgs,
 ) -> Result<(), Failure> {
-    let undo_s = u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX);
+    let undo_s = args.undo.seconds();
     let to = To::Nowhere(ToNowhere { undo_s });
     relocate(invocation, Some(queue), to, &args.filter, &args.options).await
 }
 
-/// An alert as JSON.
-#[derive(Debug, Serialize)]
-struct AlertDocument<'a> {
-    queue: &'a str,
-    alert: &'a str,
-    since: String,
-}
-
 async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes).await?;
-    mention_other_members(invocation, &connected).await;
-    let raised = connected
-        .client
-        .admin()
-        .alerts(&connected.queue_manager())
-        .await?;
-    let documents: Vec<AlertDocument<'_>> = raised
+    let connected = connect(invocation).await?;
+    let alerts = connected.admin().alerts(&connected.queue_manager()).await?;
+    let documents = alerts
         .iter()
-        .map(|raised| AlertDocument {
-            queue: &raised.queue,
-            alert: &raised.alert,
-            since: time(raised.since_ms),
-        })
-        .collect();
-    let output = &mut invocation.output;
-    let row = |d: &AlertDocument<'_>| {
-        let known = Alert::ALL.iter().find(|(_, word)| *word == d.alert);
-        [
-            d.queue,
-            d.alert,
-            &d.since,
-            known.map_or("", |(alert, _)| alert.meaning()),
-        ]
-        .map(str::to_owned)
-        .into()
+        .map(|it| document! { queue: &it.queue, alert: &it.alert, since: time(it.since_ms) });
+    let meaning = |word: &str| {
+        let known = Alert::ALL.iter().find(|(_, known)| *known == word);
+        known.map_or("", |(alert, _)| alert.meaning())
     };
-    let rows: Vec<Vec<String>> = documents.iter().map(row).collect();
-    match (output.is_text(), rows.is_empty()) {
-        (false, _) => output.document(&documents)?,
-        (true, false) => output.table(&["QUEUE", "ALERT", "SINCE", "MEANING"], &rows)?,
+    let table = table!(&alerts, |it| {
+        "QUEUE" => it.queue,
+        "ALERT" => it.alert,
+        "SINCE" => time(it.since_ms),
+        "MEANING" => meaning(&it.alert),
+    });
+    let output = &mut invocation.output;
+    match (output.is_text(), alerts.is_empty()) {
+        (false, _) => output.document(&Vec::from_iter(documents))?,
+        (true, false) => table.print(output)?,
         (true, true) if check => output.line("No alerts.")?,
         (true, true) => {
             return Err(Failure::NothingThere(
@@ -180,8 +159,9 @@ async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure>
             ));
         }
     }
-    if check && !rows.is_empty() {
-        return Err(Failure::System(format!("{} alerts are active", rows.len())));
+    if check && !alerts.is_empty() {
+        let text = format!("{} alerts are active", alerts.len());
+        return Err(Failure::System(text));
     }
     Ok(())
 }
@@ -212,41 +192,6 @@ pub(crate) async fn poison(
     }
 }
 
-/// A queue with dead messages, as JSON.
-#[derive(Debug, Serialize)]
-struct QueueDocument<'a> {
-    queue: &'a str,
-    messages: u64,
-    groups: u64,
-    oldest: String,
-    newest: String,
-}
-
-/// Dead messages that are alike, as JSON.
-#[derive(Debug, Serialize)]
-struct GroupDocument<'a> {
-    queue: &'a str,
-    origin_queue: &'a str,
-    origin_qmgr: &'a str,
-    origin_topic: Option<&'a str>,
-    origin_subscription: Option<&'a str>,
-    reason: Option<&'static str>,
-    mqrc: u32,
-    /// The cause of one of the messages.
-    cause: &'a str,
-    /// The cause with `<number>` for the parts that may differ within the group.
-    label: String,
-    /// Null if the causes are several.
-    cause_hash: Option<String>,
-    count: u64,
-    oldest: String,
-    newest: String,
-}
-
-fn time(millis: u64) -> String {
-    Timestamp::from_millis(millis).to_string()
-}
-
 /// How long ago, as `3m12s`.
 fn age(millis: u64) -> String {
     span(now().since(Timestamp::from_millis(millis)).as_secs())
@@ -272,129 +217,87 @@ pub(super) fn span(seconds: u64) -> String {
 
 pub(super) async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, Failure> {
     let queue_manager = connected.queue_manager();
-    Ok(connected.client.admin().groups(&queue_manager).await?)
+    Ok(connected.admin().groups(&queue_manager).await?)
 }
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes).await?;
-    mention_other_members(invocation, &connected).await;
+    let connected = connect(invocation).await?;
     let groups = all_groups(&connected).await?;
-    let mut queues: Vec<QueueDocument<'_>> = Vec::new();
-    for group in &groups {
-        let (oldest, newest) = (time(group.oldest_ms), time(group.newest_ms));
-        match queues.last_mut().filter(|q| q.queue == group.queue) {
-            Some(q) => {
-                q.messages = q.messages.saturating_add(group.count);
-                q.groups = q.groups.saturating_add(1);
-                q.oldest = q.oldest.clone().min(oldest);
-                q.newest = q.newest.clone().max(newest);
-            }
-            None => queues.push(QueueDocument {
-                queue: &group.queue,
-                messages: group.count,
-                groups: 1,
-                oldest,
-                newest,
-            }),
+    let queues = groups.chunk_by(|a, b| a.queue == b.queue).map(|groups| {
+        let each = groups.iter();
+        document! {
+            queue: &groups[0].queue,
+            messages: each.clone().map(|it| it.count).sum::<u64>(),
+            groups: groups.len(),
+            oldest: time(each.clone().map(|it| it.oldest_ms).min().unwrap_or(0)),
+            newest: time(each.map(|it| it.newest_ms).max().unwrap_or(0)),
         }
-    }
+    });
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&queues);
+        return output.document(&Vec::from_iter(queues));
     }
-    let rows: Vec<Vec<String>> = queues
-        .iter()
-        .map(|q| {
-            vec![
-                q.queue.to_owned(),
-                q.messages.to_string(),
-                q.groups.to_string(),
-                q.oldest.clone(),
-                q.newest.clone(),
-            ]
-        })
-        .collect();
-    if rows.is_empty() {
-        return Err(Failure::NothingThere(format!(
-            "there are no dead letters{}",
-            on_queue_manager(&connected)
-        )));
+    if groups.is_empty() {
+        let text = format!("there are no dead letters{}", on_queue_manager(&connected));
+        return Err(Failure::NothingThere(text));
     }
-    output.table(&["QUEUE", "MESSAGES", "GROUPS", "OLDEST", "NEWEST"], &rows)
+    let table = table!(queues, |it| {
+        "QUEUE" => it.queue,
+        "MESSAGES" => it.messages,
+        "GROUPS" => it.groups,
+        "OLDEST" => it.oldest,
+        "NEWEST" => it.newest,
+    });
+    table.print(output)
+}
+
+fn group_document(group: &DeadGroup) -> impl Serialize {
+    document! {
+        queue: &group.queue,
+        origin_queue: &group.origin_queue,
+        origin_qmgr: &group.origin_queue_manager,
+        origin_topic: given(&group.origin_topic),
+        origin_subscription: given(&group.origin_subscription),
+        reason: ReasonCode::new(group.reason).name(),
+        mqrc: group.reason,
+        cause: &group.cause,
+        label: group_label(group),
+        cause_hash: cause_hash_text(group),
+        count: group.count,
+        oldest: time(group.oldest_ms),
+        newest: time(group.newest_ms),
+    }
 }
 
 async fn groups(
     invocation: &mut Invocation,
     is_wanted: impl Fn(&QueueName) -> bool,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes).await?;
-    mention_other_members(invocation, &connected).await;
+    let connected = connect(invocation).await?;
     let mut groups = all_groups(&connected).await?;
     groups.retain(|g| QueueName::new(&g.queue).is_ok_and(|queue| is_wanted(&queue)));
-    let documents: Vec<GroupDocument<'_>> = groups
-        .iter()
-        .map(|g| GroupDocument {
-            queue: &g.queue,
-            origin_queue: &g.origin_queue,
-            origin_qmgr: &g.origin_queue_manager,
-            origin_topic: Some(g.origin_topic.as_str()).filter(|it| !it.is_empty()),
-            origin_subscription: Some(g.origin_subscription.as_str()).filter(|it| !it.is_empty()),
-            reason: ReasonCode::new(g.reason).name(),
-            mqrc: g.reason,
-            cause: &g.cause,
-            label: match g.count {
-                1 => g.cause.clone(),
-                _ => ferrymq_deadletter::cause_label(&g.cause),
-            },
-            cause_hash: g.cause_hash.map(|hash| format!("{hash:016x}")),
-            count: g.count,
-            oldest: time(g.oldest_ms),
-            newest: time(g.newest_ms),
-        })
-        .collect();
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&documents);
+        return output.document(&Vec::from_iter(groups.iter().map(group_document)));
     }
-    if documents.is_empty() {
-        return Err(Failure::NothingThere(format!(
-            "no dead letters match{}",
-            on_queue_manager(&connected)
-        )));
+    if groups.is_empty() {
+        let text = format!("no dead letters match{}", on_queue_manager(&connected));
+        return Err(Failure::NothingThere(text));
     }
-    let ages = groups.iter().map(|g| age(g.oldest_ms));
-    let rows: Vec<Vec<String>> = documents
-        .iter()
-        .zip(ages)
-        .map(|(g, age)| {
-            vec![
-                g.queue.to_owned(),
-                origin(
-                    (g.origin_queue, g.origin_qmgr),
-                    g.origin_topic,
-                    g.origin_subscription,
-                ),
-                g.count.to_string(),
-                age,
-                reason(g.mqrc),
-                g.cause_hash.clone().unwrap_or_else(|| "-".to_owned()),
-                match g.cause_hash {
-                    Some(_) => g.label.clone(),
-                    None => "several causes".to_owned(),
-                },
-            ]
-        })
-        .collect();
-    let heading = [
-        "QUEUE",
-        "ORIGIN",
-        "COUNT",
-        "OLDEST",
-        "REASON",
-        "CAUSE HASH",
-        "CAUSE",
-    ];
-    output.table(&heading, &rows)
+    let table = table!(&groups, |group| {
+        "QUEUE" => group.queue,
+        "ORIGIN" => origin(
+            (&group.origin_queue, &group.origin_queue_manager),
+            Some(&group.origin_topic),
+            Some(&group.origin_subscription),
+        ),
+        "COUNT" => group.count,
+        "OLDEST" => age(group.oldest_ms),
+        "REASON" => reason(group.reason),
+        "CAUSE HASH" => or_dash(cause_hash_text(group)),
+        "CAUSE" => group.cause_hash.map_or("several causes".to_owned(), |_| group_label(group)),
+    });
+    table.print(output)
 }
 
 fn origin(

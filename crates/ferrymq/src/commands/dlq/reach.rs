@@ -1,19 +1,60 @@
 //! How far a command reaches in a uniform cluster: one member, or with `--cluster` all of them.
 
-use ferrymq_operations::Members;
-use ferrymq_types::QueueName;
+use std::time::Duration;
 
-use crate::commands::remainders::{others, remainders};
-use crate::invocation::{Connected, Invocation};
+use ferrymq_client::admin_wire::UniformCluster;
+use ferrymq_operations::{Members, Operations as _};
+use ferrymq_types::{QueueName, ReasonCode};
+use futures::future::join_all;
 
-/// In a uniform cluster a message can fail on another member than the one where it was put.
-pub(crate) async fn mention_other_members(invocation: &Invocation, connected: &Connected) {
-    if let Ok(Some((name, cluster))) = Box::pin(others(connected)).await {
+use crate::commands::sugar::queue_manager_name;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation, Retry};
+
+/// The command is done by then, so it does not wait long for a member's depth.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Connects, and says if the command covers only one member of a uniform cluster: a message can fail on another one.
+pub(crate) async fn connect(invocation: &mut Invocation) -> Result<Connected, Failure> {
+    let connected = invocation.connect(Retry::Yes).await?;
+    if let Some((name, cluster)) = Box::pin(others(&connected)).await {
         invocation.output.remark(&format!(
             "this covers only {name} of uniform cluster {}; choose another member with -m, or see all in the console",
             cluster.name
         ));
     }
+    Ok(connected)
+}
+
+/// The queue manager's name, and its uniform cluster with only the other members, if there are any and the user may list them.
+async fn others(connected: &Connected) -> Option<(String, UniformCluster)> {
+    let all = connected.admin().uniform_clusters().await.ok()?;
+    let mut name = connected.queue_manager();
+    if name.is_empty() && !all.is_empty() {
+        name = queue_manager_name(connected).await.ok()?;
+    }
+    let mut cluster = all.into_iter().find(|it| it.members.contains(&name))?;
+    cluster.members.retain(|member| *member != name);
+    (!cluster.members.is_empty()).then_some((name, cluster))
+}
+
+/// Such as `5 on QM2`, for each member that may have messages on `queue`.
+async fn remainders(
+    connected: &Connected,
+    members: impl Iterator<Item = &String>,
+    queue: &str,
+) -> Vec<String> {
+    let client = &connected.client.clone().with_timeout(Some(COUNT_TIMEOUT));
+    let counts = Vec::from_iter(members.map(|member| async move {
+        let counted = client.admin().count_messages(member, queue).await;
+        match counted.map(|it| it.ready + it.locked + it.delayed + it.scheduled + it.held) {
+            Ok(0) => None,
+            Ok(depth) => Some(format!("{depth} on {member}")),
+            Err(error) if error.reason() == ReasonCode::UNKNOWN_OBJECT_NAME => None,
+            Err(_) => Some(format!("an unknown number on {member}")),
+        }
+    }));
+    join_all(counts).await.into_iter().flatten().collect()
 }
 
 /// Says what a move on one member leaves on the others.
@@ -22,7 +63,7 @@ pub(super) async fn mention_remainder(
     connected: &Connected,
     queue: Option<&QueueName>,
 ) {
-    let Ok(Some((name, cluster))) = Box::pin(others(connected)).await else {
+    let Some((name, cluster)) = Box::pin(others(connected)).await else {
         return;
     };
     let mut remaining = format!("not {}", cluster.members.join(", "));

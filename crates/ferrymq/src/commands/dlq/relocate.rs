@@ -9,10 +9,10 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_client::{CallError, Client, ClientError};
 use ferrymq_operations::{
-    Members, MoveProgress, Operations as _, Reach, combined_selector, id_text,
+    Members, MoveProgress, Operations as _, Reach, combined_selector, id_text, refused_count,
     skips_replaced_originals,
 };
-use ferrymq_types::{QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{QueueName, ReasonCode};
 use serde::Serialize;
 
 use super::reach::{mention_leftovers, mention_remainder};
@@ -20,7 +20,8 @@ use super::{on_queue_manager, queue_manager_option};
 use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
 use crate::failure::Failure;
 use crate::input;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry, since_ms};
+use crate::layout::{document, given};
 use crate::output::plural;
 use crate::parse::{self, Origin};
 use crate::progress::Progress;
@@ -45,12 +46,7 @@ impl MessageFilter {
             && self.contains.is_none()
     }
 
-    pub(crate) fn to_wire(&self, now: Timestamp) -> Result<MoveFilter, Failure> {
-        let [since_ms, until_ms] = [self.since, self.until].map(|time| {
-            let at = time.map(|time| time.at(now)).transpose();
-            at.map(|at| at.map(Timestamp::as_millis))
-                .map_err(Failure::Usage)
-        });
+    pub(crate) fn to_wire(&self) -> Result<MoveFilter, Failure> {
         let hash = self
             .cause
             .as_deref()
@@ -68,8 +64,8 @@ impl MessageFilter {
             cause_hash: hash,
             cause_text: self.cause.clone().filter(|_| hash.is_none()),
             operation: self.operation.clone(),
-            since_ms: since_ms?,
-            until_ms: until_ms?,
+            since_ms: since_ms(self.since)?,
+            until_ms: since_ms(self.until)?,
             selector: combined_selector(self.selector.clone(), subscriber, self.trace.as_ref()),
             contains: self.contains.clone().map(Bytes::from),
             ..MoveFilter::default()
@@ -85,34 +81,6 @@ impl From<ExpiryChoice> for MoveExpiry {
             ExpiryChoice::Never => Self::Never,
         }
     }
-}
-
-/// What a move came to, as JSON.
-#[derive(Debug, Serialize)]
-struct MovedDocument {
-    requested: u64,
-    moved: u64,
-    failed: u64,
-    skipped: u64,
-    examined: u64,
-    dry_run: bool,
-    refused: Vec<RefusedDocument>,
-    /// The id for `dlq undo`.
-    operation: Option<String>,
-    /// Messages by target queue.
-    targets: BTreeMap<String, u64>,
-    /// With `--cluster`: moved messages by member.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    members: Option<BTreeMap<String, u64>>,
-}
-
-#[derive(Debug, Serialize)]
-struct RefusedDocument {
-    reason: Option<&'static str>,
-    mqrc: u32,
-    count: u64,
-    example: String,
-    target: Option<String>,
 }
 
 /// Moves messages of a queue and says what became of them. Without a queue, the queue manager finds the sources of a retry or an undo.
@@ -145,7 +113,7 @@ pub(crate) async fn relocate(
 
     let by_id = filter.id.is_some();
     let empties = filter.is_empty() && options.first.is_none() && !options.dry_run;
-    let filter = filter.to_wire(now())?;
+    let filter = filter.to_wire()?;
     let connected = invocation.connect(Retry::Yes).await?;
     let mut request = MoveMessagesRequest {
         queue_manager: connected.queue_manager(),
@@ -162,13 +130,8 @@ pub(crate) async fn relocate(
     };
     let mut reach = Reach::new(options.cluster);
     if is_retry && !by_id {
-        Box::pin(warn_of_bulk_retry(
-            invocation,
-            &connected.client,
-            &request,
-            &reach,
-        ))
-        .await?;
+        let warning = warn_of_bulk_retry(invocation, &connected.client, &request, &reach);
+        Box::pin(warning).await?;
     }
     if asks || options.expect.is_some() {
         let preview = would_be_moved(invocation, &connected.client, &request, &reach).await?;
@@ -182,7 +145,11 @@ pub(crate) async fn relocate(
         }
         if asks {
             let place = place(&connected, options.cluster.then_some(&preview.members));
-            confirm(invocation, &request.queue, &place, meant)?;
+            let (messages, queue) = (plural(meant, "message"), &request.queue);
+            let question = format!("Remove {messages} from {queue}{place}? Type the queue name: ");
+            if !input::confirms(&invocation.output, &question, queue)? {
+                return Err(not_confirmed());
+            }
         }
         reach.limit_to(preview, &mut request);
     }
@@ -190,7 +157,7 @@ pub(crate) async fn relocate(
     let mut progress = Progress::new(&invocation.output);
     let started = Instant::now();
     let may_wait = || options.wait.is_some_and(|wait| started.elapsed() < wait);
-    let admin = connected.client.admin();
+    let admin = connected.admin();
     let mut steps = admin.start_move(request.clone(), &reach).await?;
     let broken = loop {
         match steps.next().await {
@@ -391,6 +358,37 @@ pub(super) async fn would_be_moved(
     Ok(last)
 }
 
+fn document(
+    last: &MoveMessagesResponse,
+    members: Option<&Members>,
+    dry_run: bool,
+) -> impl Serialize {
+    let refused = last.refusals.iter().map(|refusal| {
+        document! {
+            reason: ReasonCode::new(refusal.reason).name(),
+            mqrc: refusal.reason,
+            count: refusal.count,
+            example: id_text(&refusal.message_id),
+            target: given(&refusal.target),
+        }
+    });
+    let moved =
+        members.map(|all| BTreeMap::from_iter(all.iter().map(|(name, it)| (name, it.moved))));
+    document! {
+        requested: last.matched,
+        moved: last.moved,
+        failed: refused_count(last),
+        skipped: last.skipped,
+        examined: last.examined,
+        dry_run,
+        refused: Vec::from_iter(refused),
+        operation: given(&last.operation),
+        targets: BTreeMap::from_iter(last.targets.iter().map(|it| (&it.queue, it.count))),
+        #[serde(flatten)]
+        members: moved.map(|members| document! { members }),
+    }
+}
+
 /// Says what became of the messages, and why no more if the move broke off: what it had done stays done.
 fn finish(
     invocation: &mut Invocation,
@@ -402,36 +400,8 @@ fn finish(
     broken: Option<ClientError>,
 ) -> Result<(), Failure> {
     let done = format!("{}{verb}d", if dry_run { "would be " } else { "" });
-    let given = |text: &String| (!text.is_empty()).then(|| text.clone());
-    let failed: u64 = last.refusals.iter().map(|r| r.count).sum();
-    let refused = last.refusals.iter().map(|r| RefusedDocument {
-        reason: ReasonCode::new(r.reason).name(),
-        mqrc: r.reason,
-        count: r.count,
-        target: given(&r.target),
-        example: id_text(&r.message_id),
-    });
-    let document = MovedDocument {
-        requested: last.matched,
-        moved: last.moved,
-        failed,
-        skipped: last.skipped,
-        examined: last.examined,
-        dry_run,
-        refused: refused.collect(),
-        operation: given(&last.operation),
-        targets: last
-            .targets
-            .iter()
-            .map(|target| (target.queue.clone(), target.count))
-            .collect(),
-        members: members.map(|all| {
-            all.iter()
-                .map(|(name, it)| (name.clone(), it.moved))
-                .collect()
-        }),
-    };
-    let undo = document.operation.as_ref().map(|operation| {
+    let document = document(last, members, dry_run);
+    let undo = given(&last.operation).map(|operation| {
         let cluster = if members.is_some() { " --cluster" } else { "" };
         format!(
             "To undo: ferrymq dlq undo {operation}{}{cluster}",
@@ -457,12 +427,10 @@ fn finish(
         for (member, it) in members.into_iter().flatten() {
             output.line(&format!("  {member}: {} of {}", it.moved, it.matched))?;
         }
-        for refused in &document.refused {
-            let why = explain_refusal(refused.mqrc, refused.target.as_deref().unwrap_or_default());
-            output.line(&format!(
-                "{} refused with {why} (first: {})",
-                refused.count, refused.example
-            ))?;
+        for refused in &last.refusals {
+            let why = explain_refusal(refused.reason, &refused.target);
+            let (count, first) = (refused.count, id_text(&refused.message_id));
+            output.line(&format!("{count} refused with {why} (first: {first})"))?;
         }
         if let Some(undo) = &undo {
             output.line(undo)?;
@@ -473,7 +441,7 @@ fn finish(
     if last.matched == 0 {
         return Err(no_match_at(&place(connected, members)));
     }
-    if failed > 0 {
+    if refused_count(last) > 0 {
         let done = format!(
             "{} of {} {done}",
             last.moved,
@@ -489,17 +457,4 @@ fn not_confirmed() -> Failure {
         "removing messages needs confirmation: pass --yes, or type the queue name at the prompt"
             .to_owned(),
     )
-}
-
-/// Whether the user means it: types the name of the queue.
-fn confirm(invocation: &Invocation, queue: &str, place: &str, meant: u64) -> Result<(), Failure> {
-    let question = format!(
-        "Remove {} from {queue}{place}? Type the queue name: ",
-        plural(meant, "message")
-    );
-    if input::confirms(&invocation.output, &question, queue)? {
-        Ok(())
-    } else {
-        Err(not_confirmed())
-    }
 }

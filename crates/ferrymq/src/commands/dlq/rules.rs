@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, DisplayedObject};
 use ferrymq_mqsc::Command;
 use ferrymq_operations::Operations as _;
-use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
-use serde::Serialize;
+use ferrymq_types::{MessageId, QueueName, ReasonCode};
 use serde_json::{Map, Value};
 
 use crate::cli::{MessageFilter, PolicyCommand, RuleCommand};
 use crate::commands::sugar::{all, change, display, value};
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry};
+use crate::layout::{Table, document, given, or_dash, table, time};
 
 /// What a rule does, rather than which messages it is for.
 const TERMS: &[&str] = &[
@@ -36,20 +36,6 @@ const TERMS: &[&str] = &[
 /// What every object has.
 const COMMON: &[&str] = &["REDELIVERY", "DESCR", "ALTDATE", "ALTTIME"];
 
-/// What a rule does with some of the messages, as JSON.
-#[derive(Debug, Serialize)]
-struct RulingDocument {
-    /// Null: no rule is for them.
-    rule: Option<String>,
-    /// Null: they stay.
-    next: Option<String>,
-    count: u64,
-    /// When it is done with the first of them.
-    due: Option<String>,
-    /// One of them.
-    message_id: String,
-}
-
 pub(super) async fn rules(
     invocation: &mut Invocation,
     command: RuleCommand,
@@ -58,18 +44,17 @@ pub(super) async fn rules(
     match command {
         RuleCommand::List => {
             let found = list(&connected, "DLQRULE").await?;
-            let row = |rule: &DisplayedObject| {
-                ["SEQ", "DLQRULE", "DLQACT", "POISONACT", "OBSERVE"]
-                    .map(|keyword| value(rule, keyword))
-                    .into_iter()
-                    .chain([given(rule, TERMS)])
-                    .collect()
-            };
-            let heading = ["SEQ", "RULE", "DLQACT", "POISONACT", "OBSERVE", "FOR"];
-            let mut rows: Vec<Vec<String>> = found.iter().map(row).collect();
-            let place = |row: &Vec<String>| row.first().and_then(|seq| seq.parse::<u64>().ok());
-            rows.sort_by_key(place);
-            show(invocation, &found, &heading, &rows)
+            let mut rules = Vec::from_iter(&found);
+            rules.sort_by_key(|rule| value(rule, "SEQ").parse::<u64>().ok());
+            let table = table!(rules, |rule| {
+                "SEQ" => value(rule, "SEQ"),
+                "RULE" => value(rule, "DLQRULE"),
+                "DLQACT" => value(rule, "DLQACT"),
+                "POISONACT" => value(rule, "POISONACT"),
+                "OBSERVE" => value(rule, "OBSERVE"),
+                "FOR" => settings(rule, TERMS),
+            });
+            show(invocation, &found, &table)
         }
         RuleCommand::Add { name, settings } => {
             let command = Command::new("DEFINE", "DLQRULE", name.as_str());
@@ -95,10 +80,11 @@ pub(super) async fn policies(
     match command {
         PolicyCommand::List => {
             let found = list(&connected, "REDELIVERY").await?;
-            let row =
-                |policy: &DisplayedObject| vec![value(policy, "REDELIVERY"), given(policy, &[])];
-            let rows: Vec<Vec<String>> = found.iter().map(row).collect();
-            show(invocation, &found, &["PATTERN", "SETTINGS"], &rows)
+            let table = table!(&found, |policy| {
+                "PATTERN" => value(policy, "REDELIVERY"),
+                "SETTINGS" => settings(policy, &[]),
+            });
+            show(invocation, &found, &table)
         }
         PolicyCommand::Set { pattern, settings } => {
             let command = Command::new("DEFINE", "REDELIVERY", &pattern).flag("REPLACE");
@@ -150,21 +136,20 @@ async fn say(
 fn show(
     invocation: &mut Invocation,
     found: &[DisplayedObject],
-    heading: &[&str],
-    rows: &[Vec<String>],
+    table: &Table,
 ) -> Result<(), Failure> {
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&documents(found));
     }
-    if rows.is_empty() {
+    if found.is_empty() {
         return Err(Failure::NothingThere("none is defined".to_owned()));
     }
-    output.table(heading, rows)
+    table.print(output)
 }
 
 /// The attributes that say something, but for those that are said elsewhere.
-fn given(object: &DisplayedObject, elsewhere: &[&str]) -> String {
+fn settings(object: &DisplayedObject, elsewhere: &[&str]) -> String {
     let attributes = object.attributes.iter().filter_map(|a| {
         let value = a.value.as_deref()?.trim();
         let says = !value.is_empty() && value != "*";
@@ -200,10 +185,10 @@ async fn test(
     let request = BrowseMessagesRequest {
         queue_manager: connected.queue_manager(),
         queue: queue.to_string(),
-        filter: Some(filter.to_wire(now())?),
+        filter: Some(filter.to_wire()?),
         ..BrowseMessagesRequest::default()
     };
-    let mut found = connected.client.admin().stream(request).await?;
+    let mut found = connected.admin().stream(request).await?;
     let mut seen = 0_u64;
     // By rule and by what it does: how many, when first, and one of them.
     let mut rulings: BTreeMap<(String, String), (u64, u64, MessageId)> = BTreeMap::new();
@@ -228,33 +213,25 @@ async fn test(
         let text = format!("no rules apply to {queue}");
         return Err(Failure::NothingThere(text));
     }
-    let said = |text: String| Some(text).filter(|text| !text.is_empty());
-    let documents: Vec<RulingDocument> = rulings
-        .into_iter()
-        .map(|((rule, next), (count, due, id))| RulingDocument {
-            due: said(next.clone()).map(|_| Timestamp::from_millis(due).to_string()),
-            rule: said(rule),
-            next: said(next),
+    let documents = rulings.iter().map(|((rule, next), (count, due, id))| {
+        document! {
+            rule: given(rule),
+            next: given(next),
             count,
+            due: given(next).map(|_| time(*due)),
             message_id: id.to_string(),
-        })
-        .collect();
+        }
+    });
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&documents);
+        return output.document(&Vec::from_iter(documents));
     }
-    let or_none = |text: Option<String>, none: &str| text.unwrap_or_else(|| none.to_owned());
-    let rows: Vec<Vec<String>> = documents
-        .into_iter()
-        .map(|d| {
-            vec![
-                or_none(d.rule, "-"),
-                or_none(d.next, "stays"),
-                d.count.to_string(),
-                or_none(d.due, "-"),
-                d.message_id,
-            ]
-        })
-        .collect();
-    output.table(&["RULE", "NEXT", "MESSAGES", "FIRST", "EXAMPLE"], &rows)
+    let table = table!(documents, |it| {
+        "RULE" => or_dash(it.rule),
+        "NEXT" => it.next.unwrap_or("stays"),
+        "MESSAGES" => it.count,
+        "FIRST" => or_dash(it.due),
+        "EXAMPLE" => it.message_id,
+    });
+    table.print(output)
 }

@@ -11,15 +11,15 @@ pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
     let peer = |node: &Node| {
         format!(
             "\n[[cluster.peers]]\nid = {0}\nname = \"node{0}\"\npeer = \"{1}\"\nssl_peer = \"{2}\"\n",
-            node.number(),
+            node.number,
             node.address(Listener::Peers),
             node.subject()
         )
     };
     format!(
         include_str!("node.toml"),
-        number = node.number(),
-        qmgr = node.queue_manager(),
+        number = node.number,
+        qmgr = node.queue_manager,
         mq = node.bind_address(Listener::Clients),
         amqp = node.bind_address(Listener::Amqp),
         peer = node.bind_address(Listener::Peers),
@@ -37,7 +37,7 @@ fn replication(replicas: &[&Node]) -> String {
     }
     let names: Vec<_> = replicas
         .iter()
-        .map(|node| format!("node{}", node.number()))
+        .map(|node| format!("node{}", node.number))
         .collect();
     format!(
         "\n[replication]\n# The first replicas of this node's queue manager. Change them later with `ferrymq replica replace`.\nnodes = {names:?}\n"
@@ -63,16 +63,16 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
     let link = |other: &Node| {
         format!(
             include_str!("link.mqsc"),
-            qmgr = node.queue_manager(),
-            other = other.queue_manager(),
+            qmgr = node.queue_manager,
+            other = other.queue_manager,
             conname = connection_names(other.replicas(all)),
             subject = other.peer_pattern(),
-        ) + &transmission_queue_records(&other.queue_manager())
+        ) + &transmission_queue_records(&other.queue_manager)
     };
     let others = all
         .iter()
-        .filter(|other| other.queue_manager() != node.queue_manager());
-    let (links, client_channels, joining) = match node.uniform_cluster() {
+        .filter(|other| other.queue_manager != node.queue_manager);
+    let (links, client_channels, joining) = match &node.uniform_cluster {
         Some(cluster) => (
             String::new(),
             format!(
@@ -86,7 +86,7 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
             others.map(link).collect(),
             format!(
                 include_str!("client_channels.mqsc"),
-                qmgr = node.queue_manager(),
+                qmgr = node.queue_manager,
                 conname = connection_names(node.replicas(all)),
                 home = connection_names(node.homes(all)),
                 subject = node.peer_pattern(),
@@ -95,13 +95,13 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
         ),
     };
     // In a uniform cluster, one member would serve an ordered queue.
-    let order = match node.uniform_cluster() {
+    let order = match &node.uniform_cluster {
         Some(_) => "",
         None => "ALTER QLOCAL(ORDERS) ORDERKEY('JMSXGroupID')\n",
     };
     format!(
         include_str!("objects.mqsc"),
-        qmgr = node.queue_manager(),
+        qmgr = node.queue_manager,
         amqp_port = node.port(Listener::Amqp),
         policy = ferrymq_scripts::DEFAULT_POLICY,
         order = order,
@@ -113,7 +113,7 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
 
 /// The same entries as the CLNTCONN definitions of `objects.mqsc`.
 pub(super) fn ccdt(nodes: &[Node]) -> String {
-    let address = |node: &&Node| json!({"host": node.host(), "port": node.port(Listener::Clients)});
+    let address = |node: &&Node| json!({"host": node.host, "port": node.port(Listener::Clients)});
     let entry = |hosts: &[&Node], channel: &str, name: &str, weight: u8, affinity: &str| {
         json!({
             "name": channel,
@@ -131,21 +131,15 @@ pub(super) fn ccdt(nodes: &[Node]) -> String {
     };
     let firsts = || nodes.iter().filter(|node| node.is_first());
     let named = firsts().map(|node| {
-        let (weight, affinity) = match node.uniform_cluster() {
+        let (weight, affinity) = match &node.uniform_cluster {
             Some(_) => (1, "none"),
             None => (0, "preferred"),
         };
-        let name = node.queue_manager();
-        entry(
-            &node.replicas(nodes),
-            "APP.SVRCONN",
-            &name,
-            weight,
-            affinity,
-        )
+        let name = &node.queue_manager;
+        entry(&node.replicas(nodes), "APP.SVRCONN", name, weight, affinity)
     });
     let uniform = firsts().filter_map(|node| {
-        let cluster = node.uniform_cluster()?.as_str();
+        let cluster = node.uniform_cluster.as_ref()?.as_str();
         Some(entry(&node.homes(nodes), "APP.SVRCONN", cluster, 1, "none"))
     });
     // A client of a group names no queue manager, so each address stands for the one in its `node.qmgrs`.
@@ -167,16 +161,16 @@ pub(super) fn admin_environment(directory: &Path, nodes: &[Node]) -> String {
          export FERRYMQ_URL='https://{}'\n\
          export FERRYMQ_CHANNEL={ADMIN_CHANNEL}\n{}",
         addresses.join(","),
-        identity(directory, "admin", &nodes[0].queue_manager())
+        identity(directory, "admin", &nodes[0].queue_manager)
     )
 }
 
 pub(super) fn application_environment(directory: &Path, nodes: &[Node]) -> String {
-    let (hint, queue_manager) = match nodes.first().and_then(Node::uniform_cluster) {
+    let (hint, queue_manager) = match nodes.first().and_then(|it| it.uniform_cluster.as_ref()) {
         Some(cluster) => ("Choose one member with -m", format!("'*{cluster}'")),
         None => (
             "Set FERRYMQ_QMGR='*ANY' to use any queue manager that is up",
-            nodes[0].queue_manager(),
+            nodes[0].queue_manager.clone(),
         ),
     };
     format!(

@@ -37,9 +37,9 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     if !output.is_text() {
         let node = |node: &Node| {
             json!({
-                "qmgr": node.queue_manager(),
+                "qmgr": node.queue_manager,
                 "address": node.address(Listener::Clients),
-                "config": configuration_path(directory, node.number()),
+                "config": configuration_path(directory, node.number),
             })
         };
         return output.document(&json!({
@@ -59,8 +59,8 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     for node in &nodes {
         output.line(&format!(
             "  ferrymq serve --config {}    # {} on {}",
-            shell_word(&configuration_path(directory, node.number())),
-            node.queue_manager(),
+            shell_word(&configuration_path(directory, node.number)),
+            node.queue_manager,
             node.address(Listener::Clients)
         ))?;
     }
@@ -127,15 +127,17 @@ pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<()
             .write(&CertificatePaths::in_directory(&certs, name))?;
     }
     for node in nodes {
-        let name = format!("node{}", node.number());
-        let mut hosts = vec![node.host().to_owned()];
-        hosts.extend((node.host() == "127.0.0.1").then(|| "localhost".to_owned()));
+        let name = format!("node{}", node.number);
+        let mut hosts = vec![node.host.clone()];
+        hosts.extend((node.host == "127.0.0.1").then(|| "localhost".to_owned()));
         let issued = authority.issue_server(&parse_subject(&node.subject())?, &hosts, validity)?;
         issued.write(&CertificatePaths::in_directory(
             &subdirectory(&name)?,
             "node",
         ))?;
-        ferrymq_qmgr::create_data_directory(&staging.path().join(&name).join("data"))?;
+        ferrymq_runtime::data_directory::create_data_directory(
+            &staging.path().join(&name).join("data"),
+        )?;
         write(&format!("{name}/ca.crt"), &root.certificate_pem)?;
         write(
             &format!("{name}/ferrymq.toml"),

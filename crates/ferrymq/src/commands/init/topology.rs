@@ -29,35 +29,19 @@ const FREE_PORT_ATTEMPTS: usize = 100;
 /// One node of a new cluster.
 #[derive(Debug)]
 pub(crate) struct Node {
-    number: usize,
-    queue_manager: String,
+    /// Counted from 1.
+    pub(super) number: usize,
+    pub(super) queue_manager: String,
     /// The cluster has one queue manager, which every node lists in `node.qmgrs`.
     is_shared: bool,
-    host: String,
+    pub(super) host: String,
     client_port: u16,
     /// How many nodes hold its queue manager.
     replicas: u8,
-    uniform_cluster: Option<ClusterName>,
+    pub(super) uniform_cluster: Option<ClusterName>,
 }
 
 impl Node {
-    /// Counted from 1.
-    pub(crate) const fn number(&self) -> usize {
-        self.number
-    }
-
-    pub(crate) fn host(&self) -> &str {
-        &self.host
-    }
-
-    pub(crate) fn queue_manager(&self) -> String {
-        self.queue_manager.clone()
-    }
-
-    pub(crate) const fn uniform_cluster(&self) -> Option<&ClusterName> {
-        self.uniform_cluster.as_ref()
-    }
-
     /// Whether it creates its queue manager. Each queue manager has one such node.
     pub(crate) const fn is_first(&self) -> bool {
         !self.is_shared || self.number == 1
@@ -207,10 +191,10 @@ pub(crate) fn in_uniform_cluster(
     cluster: Option<&ClusterName>,
 ) -> Result<Vec<Node>, Failure> {
     for node in &mut nodes {
-        if cluster.is_some_and(|name| name.as_str() == node.queue_manager()) {
+        if cluster.is_some_and(|name| name.as_str() == node.queue_manager) {
             return Err(Failure::Usage(format!(
                 "--uniform: {} is the name of a queue manager; choose another",
-                node.queue_manager()
+                node.queue_manager
             )));
         }
         node.uniform_cluster = cluster.cloned();

@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_client::Client;
 use ferrymq_mqsc::{ScriptReader, complete, parse, without_secrets};
 use ferrymq_operations::Operations as _;
+use parking_lot::Mutex;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -126,14 +127,8 @@ fn history_file(directory: &Path) -> std::io::Result<PathBuf> {
     let file = directory.join("mqsc_history");
     let mut options = fs::File::options();
     options.append(true).create(true);
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
-        let opened = options.mode(0o600).open(&file)?;
-        opened.set_permissions(fs::Permissions::from_mode(0o600))?;
-    }
-    #[cfg(not(unix))]
-    options.open(&file)?;
+    let opened = options.mode(0o600).open(&file)?;
+    opened.set_permissions(fs::Permissions::from_mode(0o600))?;
     Ok(file)
 }
 
@@ -153,7 +148,7 @@ pub(super) struct Assistant {
 impl Assistant {
     pub(super) fn new(client: Client, queue_manager: String, is_production: bool) -> Self {
         Self {
-            client: client.with_timeout(Some(NAMES_PATIENCE)),
+            client,
             queue_manager,
             runtime: Handle::current(),
             known: Mutex::default(),
@@ -168,7 +163,7 @@ impl Assistant {
             return Vec::new();
         }
         let key = (noun, begun.to_owned());
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         known.retain(|_, (at, _)| at.elapsed() < NAMES_FRESH);
         if let Some((_, names)) = known.get(&key) {
             return names.clone();

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use ferrymq_conversion::text_file::Syntax;
+use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_mqsc::{complete, parse};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -184,13 +184,15 @@ async fn perform(
                 .output
                 .remark(&format!("{}: {error}", path.display())),
         },
-        Special::Edit => {
-            if let Some(text) = edited(invocation, &settings.last).await? {
+        Special::Edit => match edited(invocation, &settings.last).await {
+            Ok(text) if text.trim().is_empty() => {}
+            Ok(text) => {
                 invocation.output.line(&text)?;
                 settings.last.clone_from(&text);
                 commands(invocation, script, settings, &text).await?;
             }
-        }
+            Err(failure) => invocation.output.remark(&failure.sentence()),
+        },
         Special::Watch(period, command) => {
             // Ctrl-C would end the shell.
             let enter = input::line();
@@ -208,34 +210,10 @@ async fn perform(
     Ok(())
 }
 
-/// Lets a person edit a text. `None`: there is nothing to run.
-async fn edited(invocation: &Invocation, text: &str) -> Result<Option<String>, Failure> {
-    let get = |name| invocation.environment.get(name);
-    let editor = get("VISUAL").or_else(|| get("EDITOR"));
-    let editor = editor.unwrap_or_else(|| "vi".to_owned());
-    let file = tempfile::Builder::new().suffix(".mqsc").tempfile();
-    let file =
-        file.map_err(|error| Failure::System(format!("cannot create a file to edit: {error}")))?;
-    let path = file.path().to_owned();
-    let system =
-        |error: std::io::Error| Failure::System(format!("cannot edit {}: {error}", path.display()));
-    std::fs::write(&path, text).map_err(system)?;
-    let mut words = editor.split_whitespace();
-    let mut command = std::process::Command::new(words.next().unwrap_or("vi"));
-    command.args(words).arg(&path);
-    let ended = tokio::task::spawn_blocking(move || command.status()).await;
-    let ended = ended.map_err(|error| Failure::System(error.to_string()))?;
-    match ended {
-        Ok(status) if status.success() => {
-            let text = read_file(&path, Syntax::Script).map_err(system)?;
-            Ok(Some(text).filter(|t| !t.trim().is_empty()))
-        }
-        Ok(_) => Ok(None),
-        Err(error) => {
-            invocation.output.remark(&format!("{editor}: {error}"));
-            Ok(None)
-        }
-    }
+async fn edited(invocation: &Invocation, text: &str) -> Result<String, Failure> {
+    let editor = invocation.environment.editor();
+    let bytes = input::edit(editor.as_deref().unwrap_or("vi"), text.as_bytes(), ".mqsc").await?;
+    text_file::decode(&bytes, Syntax::Script).map_err(|error| Failure::Usage(error.to_string()))
 }
 
 /// Runs the commands of a text, and asks before one that destroys in production.

@@ -10,33 +10,17 @@ use ferrymq_client::{Connection, ConnectionError, InDoubt, Outcome, wire};
 use ferrymq_operations::id_text;
 use ferrymq_types::ReasonCode;
 use futures::FutureExt as _;
-use serde::Serialize;
 use tokio::task::JoinSet;
 
 use super::Source;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::layout::{document, given};
 use crate::output::plural;
 use crate::time_limit::TIMEOUT_DEFAULT;
 
 /// Puts that are sent together.
 const BATCH: usize = 128;
-
-/// The record of a put with `-o json`.
-#[derive(Debug, Serialize)]
-struct PutDocument<'a> {
-    message_id: String,
-    correl_id: String,
-    queue: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    topic: Option<&'a str>,
-    qmgr: Option<&'a str>,
-    resolved_queue: &'a str,
-    resolved_qmgr: &'a str,
-    mqcc: u8,
-    mqrc: u32,
-    number: u64,
-}
 
 /// A message and its place in the input, counted from 1.
 #[derive(Clone)]
@@ -252,12 +236,13 @@ impl Producer<'_> {
         let written = if output.is_text() {
             output.line(&message_id)
         } else {
-            output.record(&PutDocument {
+            output.record(&document! {
                 message_id,
                 correl_id: id_text(&put.correlation_id),
                 queue: &template.queue,
-                topic,
-                qmgr: Some(queue_manager).filter(|name| !name.is_empty()),
+                #[serde(flatten)]
+                topic: topic.map(|topic| document! { topic }),
+                qmgr: given(queue_manager),
                 resolved_queue: &put.resolved_queue,
                 resolved_qmgr: &put.resolved_queue_manager,
                 mqcc: u8::from(put.reason != 0),

@@ -10,9 +10,8 @@ use serde_json::{Value, json};
 
 use super::report;
 use crate::failure::Failure;
+use crate::layout::{or_dash, table};
 use crate::output::Output;
-
-const HEADING: &[&str] = &["QMGR", "NODE", "COPY", "EPOCH", "POSITION"];
 
 /// By queue manager.
 pub(crate) struct Copies(BTreeMap<String, Vec<StoredCopy>>);
@@ -73,24 +72,18 @@ impl Copies {
             .0
             .iter()
             .flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)));
-        let rows = Vec::from_iter(all.clone().map(|(name, copy)| {
-            let [epoch, position] = match copy.position {
-                Some(position) => [copy.epoch, position].map(|number| number.to_string()),
-                None => ["-", "-"].map(str::to_owned),
-            };
-            vec![
-                name.clone(),
-                copy.node.clone(),
-                copy.state.clone(),
-                epoch,
-                position,
-            ]
-        }));
-        if rows.is_empty() {
+        let table = table!(all.clone(), |(name, copy)| {
+            "QMGR" => name,
+            "NODE" => copy.node,
+            "COPY" => copy.state,
+            "EPOCH" => or_dash(copy.position.map(|_| copy.epoch)),
+            "POSITION" => or_dash(copy.position),
+        });
+        if table.rows.is_empty() {
             return Ok(());
         }
         output.line("")?;
-        output.table(HEADING, &rows)?;
+        table.print(output)?;
         output.flush()?;
         for (name, copy) in all.filter(|(_, copy)| !copy.problem.is_empty()) {
             output.remark(&format!(

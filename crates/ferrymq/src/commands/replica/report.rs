@@ -4,17 +4,8 @@ use ferrymq_client::admin_wire::{Replica, ReplicaSet};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
+use crate::layout::{or_dash, table};
 use crate::output::Output;
-
-const HEADING: &[&str] = &[
-    "QMGR",
-    "REPLICA",
-    "ROLE",
-    "CONNECTED",
-    "IN SYNC",
-    "LAG BYTES",
-    "QUORUM",
-];
 
 /// Prints a row for each replica, and the problems on stderr.
 pub(crate) fn print(
@@ -22,10 +13,21 @@ pub(crate) fn print(
     sets: &[ReplicaSet],
     problems: &[String],
 ) -> Result<(), Failure> {
-    let rows = sets
+    let yes_no = |value| if value { "yes" } else { "no" };
+    let replicas = sets
         .iter()
-        .flat_map(|set| set.replicas.iter().map(move |replica| row(set, replica)));
-    output.table(HEADING, &rows.collect::<Vec<_>>())?;
+        .flat_map(|set| set.replicas.iter().map(move |replica| (set, replica)));
+    let table = table!(replicas, |(set, replica)| {
+        "QMGR" => set.queue_manager,
+        "REPLICA" => replica.node,
+        "ROLE" => replica.role,
+        "CONNECTED" => yes_no(replica.connected),
+        "IN SYNC" => yes_no(replica.in_sync),
+        // Only an active replica can measure these.
+        "LAG BYTES" => or_dash(set.quorum.then_some(replica.lag_bytes)),
+        "QUORUM" => quorum(set),
+    });
+    table.print(output)?;
     output.flush()?;
     for problem in problems {
         output.remark(problem);
@@ -33,31 +35,12 @@ pub(crate) fn print(
     Ok(())
 }
 
-fn row(set: &ReplicaSet, replica: &Replica) -> Vec<String> {
-    let yes_no = |value| if value { "yes" } else { "no" }.to_owned();
-    let in_sync = set
-        .replicas
-        .iter()
-        .filter(|replica| replica.in_sync)
-        .count();
-    // Only an active replica can measure these.
-    let [lag, quorum] = if set.quorum {
-        [
-            replica.lag_bytes.to_string(),
-            format!("{in_sync}/{}", set.replicas.len()),
-        ]
-    } else {
-        ["-", "none"].map(str::to_owned)
-    };
-    vec![
-        set.queue_manager.clone(),
-        replica.node.clone(),
-        replica.role.clone(),
-        yes_no(replica.connected),
-        yes_no(replica.in_sync),
-        lag,
-        quorum,
-    ]
+fn quorum(set: &ReplicaSet) -> String {
+    if !set.quorum {
+        return "none".to_owned();
+    }
+    let in_sync = set.replicas.iter().filter(|replica| replica.in_sync);
+    format!("{}/{}", in_sync.count(), set.replicas.len())
 }
 
 pub(crate) fn document(set: &ReplicaSet) -> Value {

@@ -6,11 +6,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ferrymq_admin::{Console, Interface, Node, PeerInfo, Principal, Role, Site};
+use ferrymq_node::web::{WebApp, WebNode};
 use ferrymq_proto::status::CallError;
-use ferrymq_qmgr::web::{WebApp, WebNode};
-use ferrymq_qmgr::{Gateway, RunError, SignedIn};
+use ferrymq_runtime::error::RunError;
+use ferrymq_runtime::security::{Gateway, SignedIn};
 use ferrymq_types::ReasonCode;
+use ferrymq_web::{Console, Interface, Node, PeerInfo, Principal, Role, Site};
 use tonic::Status;
 use tonic::service::Routes;
 
@@ -111,10 +112,10 @@ async fn create_administrator(gateway: &Gateway) -> Result<(), RunError> {
     Ok(())
 }
 
-const fn audited(interface: Interface) -> ferrymq_qmgr::Interface {
+const fn audited(interface: Interface) -> ferrymq_runtime::security::Interface {
     match interface {
-        Interface::Console => ferrymq_qmgr::Interface::Console,
-        Interface::Rest => ferrymq_qmgr::Interface::Rest,
+        Interface::Console => ferrymq_runtime::security::Interface::Console,
+        Interface::Rest => ferrymq_runtime::security::Interface::Rest,
     }
 }
 
@@ -138,13 +139,8 @@ impl Node for LocalNode {
         from: SocketAddr,
         interface: Interface,
     ) -> Result<Arc<dyn Principal>, Status> {
-        let interface = audited(interface);
-        Ok(self.principal(
-            self.0
-                .gateway
-                .sign_in(authorization, from, interface)
-                .await?,
-        ))
+        let (gateway, interface) = (&self.0.gateway, audited(interface));
+        Ok(self.principal(gateway.sign_in(authorization, from, interface).await?))
     }
 
     async fn sign_in_trusted(
@@ -152,11 +148,8 @@ impl Node for LocalNode {
         user: &str,
         from: SocketAddr,
     ) -> Result<Arc<dyn Principal>, Status> {
-        Ok(self.principal(self.0.gateway.sign_in_trusted(
-            user,
-            from,
-            ferrymq_qmgr::Interface::Console,
-        )?))
+        let (gateway, interface) = (&self.0.gateway, audited(Interface::Console));
+        Ok(self.principal(gateway.sign_in_trusted(user, from, interface)?))
     }
 
     fn sign_in_with_certificate(

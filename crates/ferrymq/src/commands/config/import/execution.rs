@@ -11,7 +11,7 @@ use ferrymq_scripts::FailureRule;
 use ferrymq_types::ReasonCode;
 
 use super::stages::Stage;
-use crate::commands::config::apply::client_for_plan;
+use crate::commands::config::apply::run_plan;
 use crate::commands::seen::Seen;
 use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
@@ -175,24 +175,14 @@ impl<'a> Execution<'a> {
             let refusals = self.apply_plan(invocation, &statements).await?;
             if refusals.is_empty() {
                 // Later commands may overwrite these, so they need the new version.
-                let (client, name) = (
-                    invocation.client_for_one(&self.connected),
-                    self.connected.queue_manager(),
-                );
-                let seen = client
-                    .admin()
-                    .run_mqsc(&name, "DISPLAY QMGR DESCR")
-                    .await?
-                    .seen;
+                let client = invocation.client_for_one(&self.connected);
+                let (admin, name) = (client.admin(), self.connected.queue_manager());
+                let done = RunMqscResponse {
+                    seen: admin.run_mqsc(&name, "DISPLAY QMGR DESCR").await?.seen,
+                    ..RunMqscResponse::default()
+                };
                 for (position, statement) in rest {
-                    self.note(
-                        position,
-                        statement,
-                        RunMqscResponse {
-                            seen,
-                            ..RunMqscResponse::default()
-                        },
-                    );
+                    self.note(position, statement, done.clone());
                 }
                 return Ok(());
             }
@@ -214,9 +204,6 @@ impl<'a> Execution<'a> {
         invocation: &Invocation,
         statements: &[&Statement],
     ) -> Result<Vec<(usize, RunMqscResponse)>, Failure> {
-        let commands = Vec::from_iter(statements.iter().map(ToString::to_string));
-        let client = client_for_plan(invocation, &self.connected, commands.len());
-        let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
         let seen = statements
             .iter()
             .filter_map(|it| self.seen.before(it))
@@ -232,7 +219,7 @@ impl<'a> Execution<'a> {
             }
         }
         for (own, (indexes, some)) in earlier {
-            let report = admin.check_plan(&queue_manager, some, Some(own)).await?;
+            let report = run_plan(invocation, &self.connected, &some, Some(own), true).await?;
             let refusals = report.refusals.into_iter();
             let conflicts =
                 refusals.filter(|(_, it)| it.reason == ReasonCode::CHANGED_MEANWHILE.get());
@@ -243,7 +230,7 @@ impl<'a> Execution<'a> {
                 return Ok(conflicts);
             }
         }
-        let report = admin.apply_plan(&queue_manager, commands, seen).await?;
+        let report = run_plan(invocation, &self.connected, statements, seen, false).await?;
         show_warnings(invocation, &report.remarks);
         Ok(report.refusals)
     }

@@ -8,7 +8,7 @@ use ferrymq_scripts::{
 };
 use ferrymq_types::{ReasonCode, mqrccf};
 
-use crate::commands::config::apply::client_for_plan;
+use crate::commands::config::apply::run_plan;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -70,12 +70,7 @@ pub(super) async fn ask_node(
             plan.push(statement.to_string());
         }
     }
-    let client = client_for_plan(invocation, connected, plan.len());
-    let report = match client
-        .admin()
-        .check_plan(&connected.queue_manager(), plan, None)
-        .await
-    {
+    let report = match run_plan(invocation, connected, &plan, None, true).await {
         // The size is checked last, so no command is refused.
         Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => {
             return Ok(NodeCheck::default());

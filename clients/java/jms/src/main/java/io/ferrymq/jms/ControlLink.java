@@ -32,7 +32,7 @@ import org.apache.qpid.proton.engine.Session;
 import org.apache.qpid.proton.message.Message;
 
 /**
- * Sends requests to the node; crates/ferrymq-qmgr/src/amqp/control.rs lists them. The outcome of each is its answer.
+ * Sends requests to the node; crates/ferrymq-messaging/src/amqp/control.rs lists them. The outcome of each is its answer.
  *
  * <p>It is no JMS producer, because Qpid JMS would repeat its sends on another connection, or drop them in a broken transaction.
  */

@@ -1,0 +1,288 @@
+//! Pages of messages in any state and either order, their counts, and the search for an id on all queues.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ferrymq_engine::{Availability, DumpItem, Failure, Listing, MatchIds, Move, request};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_runtime::authorities::is_dead_letter_queue;
+use ferrymq_runtime::engine_thread::handle::Connection;
+use ferrymq_types::{QueueName, ReasonCode, Sequence};
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::asked::{self, Asked};
+use super::{pages, reading};
+
+const MESSAGES_MAX: u32 = 500;
+/// Messages that the engine filters at once.
+const STEP: u32 = 256;
+/// Data that is returned for each message, if more than one is asked for.
+const EXCERPT_MAX: u32 = 64 * 1024;
+/// The store reads whole bodies even for an excerpt, so a page ends after this many bytes.
+const READ_BYTES_MAX: u64 = 64 << 20;
+const SCAN_TIME: Duration = Duration::from_millis(100);
+/// Queues that a search reads however long it takes, so that a busy node still finds a single message.
+const SEARCHED_QUEUES_MIN: usize = 8;
+
+pub(super) async fn count(
+    connection: &Connection,
+    queue: &str,
+) -> Result<pb::CountMessagesResponse, Failure> {
+    let request = request::CountStates(asked::queue(queue)?);
+    let counts = connection.ask(request).await?;
+    Ok(pb::CountMessagesResponse {
+        ready: counts.ready,
+        locked: counts.locked,
+        delayed: counts.delayed,
+        scheduled: counts.scheduled,
+        held: counts.held,
+        blocked: counts.is_blocked,
+    })
+}
+
+pub(super) async fn list(
+    connection: &Connection,
+    request: pb::ListMessagesRequest,
+    who: String,
+) -> Result<pb::ListMessagesResponse, Failure> {
+    Box::pin(Reader::new(connection, who).list(request)).await
+}
+
+pub(super) async fn find(
+    connection: &Connection,
+    request: pb::FindMessagesRequest,
+    who: String,
+) -> Result<pb::FindMessagesResponse, Failure> {
+    let filter = pb::MoveFilter {
+        message_id: request.message_id,
+        correlation_id: request.correlation_id,
+        ..Default::default()
+    };
+    let ids = ids_of(&asked::filter_of(filter.clone())?);
+    if ids.message_id.is_none_or(|id| id.is_none())
+        && ids.correlation_id.is_none_or(|id| id.is_none())
+    {
+        return Err(ReasonCode::MATCH_OPTIONS_ERROR.into());
+    }
+    if !(1..=MESSAGES_MAX).contains(&request.limit) {
+        return Err(ReasonCode::OPTIONS_ERROR.into());
+    }
+    let mut reader = Reader::new(connection, who);
+    let objects = connection.queue_manager().objects();
+    let mut found = pb::FindMessagesResponse::default();
+    for (searched, queue) in locate(connection, ids).await?.iter().enumerate() {
+        if searched >= SEARCHED_QUEUES_MIN && reader.is_late() {
+            found.partial = true;
+            break;
+        }
+        if request.dead_letters_only && !is_dead_letter_queue(&objects, queue.as_str()) {
+            continue;
+        }
+        let have = u32::try_from(found.messages.len()).unwrap_or(u32::MAX);
+        let limit = request.limit.saturating_sub(have);
+        if limit == 0 || reader.bytes > READ_BYTES_MAX {
+            found.partial = true;
+            break;
+        }
+        let page = Box::pin(reader.list(pb::ListMessagesRequest {
+            queue: queue.to_string(),
+            filter: Some(filter.clone()),
+            limit,
+            data_max: Some(request.data_max),
+            ..Default::default()
+        }))
+        .await;
+        match page {
+            Ok(page) => {
+                found.partial |= page.next_position != 0 || page.skipped > 0;
+                found.messages.extend(page.messages);
+            }
+            // The queue was deleted during the search.
+            Err(failure) if failure.reason == ReasonCode::UNKNOWN_OBJECT_NAME => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(found)
+}
+
+/// The queues that may hold a message with these ids.
+async fn locate(connection: &Connection, ids: MatchIds) -> Result<Vec<QueueName>, Failure> {
+    let (mut queues, mut after) = (Vec::new(), None);
+    loop {
+        let request = request::LocateMessage(ids, after);
+        let (found, next) = connection.ask(request).await?;
+        queues.extend(found);
+        after = next;
+        if after.is_none() {
+            return Ok(queues);
+        }
+    }
+}
+
+fn ids_of(filter: &ferrymq_engine::MoveFilter) -> MatchIds {
+    MatchIds {
+        message_id: filter.message_id,
+        correlation_id: filter.correlation_id,
+        ..MatchIds::default()
+    }
+}
+
+fn availability(state: &str) -> Result<Option<Availability>, Failure> {
+    Ok(Some(match state {
+        "" => return Ok(None),
+        "ready" => Availability::Ready,
+        "locked" => Availability::Locked,
+        "delayed" => Availability::Delayed,
+        "scheduled" => Availability::Scheduled,
+        "held" => Availability::Held,
+        _ => {
+            return Err(Failure::from(ReasonCode::OPTIONS_ERROR)
+                .explained("the state must be ready, locked, delayed, scheduled or held"));
+        }
+    }))
+}
+
+/// Reads messages within one call's budget of time and bytes.
+struct Reader<'a> {
+    connection: &'a Connection,
+    who: String,
+    deadline: Instant,
+    bytes: u64,
+}
+
+impl<'a> Reader<'a> {
+    fn new(connection: &'a Connection, who: String) -> Self {
+        Self {
+            connection,
+            who,
+            deadline: Instant::now() + SCAN_TIME,
+            bytes: 0,
+        }
+    }
+
+    fn is_late(&self) -> bool {
+        self.deadline <= Instant::now()
+    }
+
+    async fn list(
+        &mut self,
+        request: pb::ListMessagesRequest,
+    ) -> Result<pb::ListMessagesResponse, Failure> {
+        let data_max = match request.limit {
+            1 => request.data_max.unwrap_or(u32::MAX),
+            2..=MESSAGES_MAX => request.data_max.unwrap_or(u32::MAX).min(EXCERPT_MAX),
+            _ => return Err(ReasonCode::OPTIONS_ERROR.into()),
+        };
+        let browse = pb::BrowseMessagesRequest {
+            queue: request.queue,
+            filter: request.filter,
+            ..Default::default()
+        };
+        let asked = asked::browse(browse, self.who.clone())?;
+        let mut listing = Listing::new(asked.order.from.clone());
+        listing.after = asked.order.after;
+        listing.last = asked.order.last.unwrap_or(listing.last);
+        listing.newest_first = request.newest_first;
+        listing.availability = availability(&request.state)?;
+        listing.ids = ids_of(&asked.order.filter);
+        listing.max = request.limit as usize;
+        let mut page = pb::ListMessagesResponse::default();
+        loop {
+            let step = request::ListMessages(Box::new(listing.clone()));
+            let listed = self.connection.ask(step).await?;
+            page.depth = listed.depth;
+            page.examined = page.examined.saturating_add(listed.examined);
+            let (mut items, skipped) = self.matching(&asked, listed.positions).await?;
+            page.skipped = page.skipped.saturating_add(skipped);
+            if listing.newest_first {
+                items.reverse();
+            }
+            // Together, because each request to the engine waits behind the pages of running operations.
+            while !items.is_empty() {
+                let (first, rest) = reading::load_first(self.connection, items).await?;
+                let positions: Vec<u64> = first.iter().map(|item| item.sequence.get()).collect();
+                let connection = self.connection;
+                let reads = first
+                    .into_iter()
+                    .map(|item| read(connection, &asked, item, data_max));
+                let reads = join_all(reads.collect::<Vec<_>>()).await;
+                let last = positions.last().copied();
+                for (position, read) in positions.into_iter().zip(reads) {
+                    let (bytes, found) = read?;
+                    self.bytes = self.bytes.saturating_add(bytes);
+                    page.messages.extend(found);
+                    let is_last = Some(position) == last;
+                    if page.messages.len() >= request.limit as usize
+                        || self.bytes > READ_BYTES_MAX
+                        || is_last && !rest.is_empty() && asked.contains.is_some() && self.is_late()
+                    {
+                        if !is_last || !rest.is_empty() || listed.next.is_some() {
+                            page.next_position = position;
+                        }
+                        return Ok(page);
+                    }
+                }
+                items = rest;
+            }
+            match listed.next {
+                Some(next) if !self.is_late() => listing.continue_from(next),
+                next => {
+                    page.next_position = next.map_or(0, Sequence::get);
+                    return Ok(page);
+                }
+            }
+            listing.max = STEP as usize;
+        }
+    }
+
+    /// Those of the messages whose descriptors match, oldest first, and how many could not be examined.
+    async fn matching(
+        &self,
+        asked: &Asked,
+        positions: Vec<Sequence>,
+    ) -> Result<(Vec<DumpItem>, u64), Failure> {
+        let mut places: BTreeSet<_> = positions.into_iter().collect();
+        if let Some(named) = &asked.order.filter.places {
+            places.retain(|place| named.contains(place));
+        }
+        if places.is_empty() {
+            return Ok((Vec::new(), 0));
+        }
+        let mut order = Move {
+            examined_max: STEP,
+            moved_max: STEP,
+            ..asked.order.clone()
+        };
+        order.filter.places = Some(places);
+        let mut operation = asked.operation.clone();
+        operation.is_listing = true;
+        let page = pages::page(self.connection, order, &mut operation).await?;
+        Ok((page.found, page.skipped))
+    }
+}
+
+/// The length of a message, and the message unless it has left or lacks the text that is wanted.
+async fn read(
+    connection: &Connection,
+    asked: &Asked,
+    item: DumpItem,
+    data_max: u32,
+) -> Result<(u64, Option<pb::ReadMessageResponse>), Failure> {
+    let has_failed = item.backout_count > 0;
+    let Some(mut read) = reading::describe(connection, item, false).await? else {
+        return Ok((0, None));
+    };
+    if read.state == "delayed" && !has_failed {
+        "scheduled".clone_into(&mut read.state);
+    }
+    if let Some(message) = &mut read.message {
+        if let Some(text) = &asked.contains
+            && !pages::has(message.data.clone(), text.clone()).await?
+        {
+            return Ok((read.data_length, None));
+        }
+        message.data.truncate(data_max as usize);
+    }
+    Ok((read.data_length, Some(read)))
+}

@@ -1,0 +1,68 @@
+//! `ferrymq.admin.v1.Upgrades`: the state of an upgrade, and its confirmation.
+
+use ferrymq_objects::Command;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_runtime::error::call_error_with;
+use ferrymq_runtime::server_trait::{apply, grpc_service};
+use ferrymq_types::ReasonCode;
+use tonic::{Request, Response, Status};
+
+use crate::services::admin::AdminService;
+
+#[derive(Debug, Clone)]
+pub struct UpgradesService(AdminService);
+
+impl UpgradesService {
+    pub fn server(admin: &AdminService) -> pb::upgrades_server::UpgradesServer<Self> {
+        pb::upgrades_server::UpgradesServer::new(Self(admin.clone()))
+    }
+}
+
+#[apply(grpc_service)]
+impl pb::upgrades_server::Upgrades for UpgradesService {
+    async fn get_upgrade(
+        &self,
+        request: Request<pb::GetUpgradeRequest>,
+    ) -> Result<Response<pb::GetUpgradeResponse>, Status> {
+        self.0.admit(&request)?;
+        let metadata = self.0.server.host().metadata();
+        let mut obstacles = Vec::new();
+        if metadata.definitions().command_version < Command::VERSION {
+            // A node that lags must not say that a confirmed upgrade can be taken back.
+            let current = Box::pin(metadata.current()).await;
+            current
+                .map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())?;
+            obstacles = Box::pin(metadata.upgrade_obstacles()).await;
+        }
+        Ok(Response::new(pb::GetUpgradeResponse {
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            awaits_confirmation: metadata.awaits_confirmation(),
+            obstacles,
+            command_version: metadata.definitions().command_version,
+        }))
+    }
+
+    async fn confirm_upgrade(
+        &self,
+        request: Request<pb::ConfirmUpgradeRequest>,
+    ) -> Result<Response<pb::ConfirmUpgradeResponse>, Status> {
+        self.0.admit(&request)?;
+        let (server, metadata) = (&self.0.server, self.0.server.host().metadata());
+        let Err(error) = Box::pin(metadata.confirm_upgrade()).await else {
+            server
+                .queue_managers()
+                .wait_served(server.host().applied())
+                .await;
+            return Ok(Response::new(pb::ConfirmUpgradeResponse {}));
+        };
+        let text = if error.reason() == ReasonCode::NODES_TOO_OLD {
+            let obstacles = Box::pin(metadata.upgrade_obstacles()).await.join(", ");
+            format!(
+                "the upgrade was not confirmed: {obstacles}; start every node with this release, or remove a lost one with `ferrymq cluster leave`"
+            )
+        } else {
+            error.to_string()
+        };
+        Err(call_error_with(error.reason(), text).to_status())
+    }
+}

@@ -1,0 +1,5 @@
+//! The gRPC services that lead channels and clients to a queue manager.
+
+pub(crate) mod channel;
+pub(crate) mod discovery;
+pub(crate) mod load_balancer;

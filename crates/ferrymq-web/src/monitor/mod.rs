@@ -1,0 +1,367 @@
+//! Samples the status of the whole cluster. All consoles of a node share the samples, so more viewers add no load on queue managers,
+//! and a node that is down delays no page.
+
+mod events;
+mod history;
+mod holds;
+mod sample;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use ferrymq_operations::{Operations as _, Transport as _, origin_text, queue_text};
+use ferrymq_proto::admin_v1 as pb;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::{sleep, timeout};
+
+use crate::client::Client;
+use crate::error::{Error, Result};
+use crate::runtime::Tasks;
+pub(crate) use events::Events;
+pub(crate) use history::{Metric, Point};
+pub(crate) use holds::Hold;
+pub(crate) use sample::{HIGH_PERCENT, Rates, Sample, is_managed, is_of_applications, is_system};
+
+/// The sampling interval while somebody watches.
+pub(crate) const LIVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The sampling interval otherwise.
+const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+/// The pause after a sample is at least this many times its duration, up to [`IDLE_INTERVAL`].
+const PAUSE_FACTOR: u32 = 100;
+/// A queue manager that takes longer counts as unavailable.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a page waits for new samples before it uses the previous ones.
+const PAGE_WAIT: Duration = Duration::from_millis(50);
+/// In a cluster of more nodes than this, a node samples only while its console is in use. Sampling calls every other node.
+const ALWAYS_SAMPLED_NODES_MAX: usize = 9;
+/// How long a console counts as in use after a visit: the length of its charts.
+const IN_USE: Duration = Duration::from_secs(60 * 60);
+/// How long the first page after a pause in sampling waits for samples.
+const RESUME_WAIT: Duration = Duration::from_secs(3);
+
+/// The threshold of the shipped Prometheus alert.
+pub(crate) const DISK_LOW_BYTES: u64 = 2 << 30;
+
+/// The latest sample of each queue manager, or why there is none; and the uniform clusters.
+#[derive(Debug)]
+pub(crate) struct Snapshot(
+    BTreeMap<String, Result<Arc<Sample>>>,
+    Arc<[pb::UniformCluster]>,
+);
+
+impl Snapshot {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    pub(crate) fn get(&self, qmgr: &str) -> Option<&Sample> {
+        self.0.get(qmgr)?.as_deref().ok()
+    }
+
+    pub(crate) fn uniform_cluster(&self, name: &str) -> Option<&pb::UniformCluster> {
+        self.1.iter().find(|cluster| cluster.name == name)
+    }
+
+    /// The uniform cluster in which this queue is one with those of its name on the other members.
+    pub(crate) fn cluster_of(&self, qmgr: &str, queue: &str) -> Option<&pb::UniformCluster> {
+        let has = |all: &[String], name| all.binary_search_by(|it| it.as_str().cmp(name)).is_ok();
+        let cluster = self.1.iter().find(|cluster| has(&cluster.members, qmgr))?;
+        (!is_system(queue) && !has(&cluster.own_queues, queue)).then_some(cluster)
+    }
+
+    /// How many members have a sample.
+    pub(crate) fn answering(&self, cluster: &pb::UniformCluster) -> usize {
+        let members = cluster.members.iter();
+        members.filter(|name| self.get(name).is_some()).count()
+    }
+
+    /// The cause of some dead letter with this hash, as long as there is one.
+    pub(crate) fn cause(&self, qmgr: &str, hash: u64) -> Option<&str> {
+        let group = self
+            .get(qmgr)?
+            .groups
+            .iter()
+            .find(|group| group.cause_hash == Some(hash))?;
+        Some(&group.cause)
+    }
+
+    /// `QUEUE` or `QUEUE@QMGR` for people: a managed queue is named by the subscription of its dead letters on `qmgr`.
+    pub(crate) fn origin(&self, qmgr: &str, name: &str) -> String {
+        let (queue, there) = name.split_once('@').unwrap_or((name, ""));
+        let groups = self.get(qmgr).into_iter().flat_map(|it| &it.groups);
+        let mut texts: BTreeSet<_> = groups
+            .filter(|it| {
+                it.origin_queue == queue && (there.is_empty() || it.origin_queue_manager == there)
+            })
+            .map(|it| origin_text(name, Some(&it.origin_topic), Some(&it.origin_subscription)))
+            .collect();
+        match texts.pop_first() {
+            Some(first) => texts
+                .iter()
+                .fold(first, |all, next| format!("{all}; {next}")),
+            None => queue_text(name).to_owned(),
+        }
+    }
+
+    pub(crate) fn available(&self) -> impl Iterator<Item = (&str, &Sample)> {
+        self.0
+            .iter()
+            .filter_map(|(name, sample)| Some((name.as_str(), sample.as_deref().ok()?)))
+    }
+
+    pub(crate) fn unavailable(&self) -> impl Iterator<Item = (&str, &Error)> {
+        self.0
+            .iter()
+            .filter_map(|(name, sample)| Some((name.as_str(), sample.as_ref().err()?)))
+    }
+}
+
+/// When the last sample ended, and how long it took.
+type Timing = Option<(Instant, Duration)>;
+
+#[derive(Debug)]
+struct Tracker {
+    name: String,
+    /// Locked while a sample is being taken.
+    timing: Arc<tokio::sync::Mutex<Timing>>,
+    latest: Mutex<Result<Arc<Sample>>>,
+    history: Mutex<history::History>,
+}
+
+impl Tracker {
+    fn new(name: &str) -> Arc<Self> {
+        Arc::new(Self {
+            name: name.to_owned(),
+            timing: Arc::default(),
+            latest: Mutex::new(Err(Error::unavailable(
+                "waiting for its first status report",
+            ))),
+            history: Mutex::default(),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Monitor {
+    client: Client,
+    tasks: Tasks,
+    members: Mutex<Option<pb::ListMembersResponse>>,
+    replica_sets: Mutex<Vec<pb::ReplicaSet>>,
+    /// Nodes with less than [`DISK_LOW_BYTES`], and their free bytes.
+    low_disks: Mutex<Vec<(String, u64)>>,
+    uniform_clusters: Mutex<Arc<[pb::UniformCluster]>>,
+    trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
+    watched: Mutex<Instant>,
+    visited: Mutex<Option<Instant>>,
+    pub(crate) events: Events,
+}
+
+impl Monitor {
+    pub(crate) fn start(client: Client, local: &str, tasks: Tasks) -> Arc<Self> {
+        let monitor = Arc::new(Self {
+            client,
+            tasks,
+            members: Mutex::default(),
+            replica_sets: Mutex::default(),
+            low_disks: Mutex::default(),
+            uniform_clusters: Mutex::default(),
+            trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
+            watched: Mutex::new(Instant::now()),
+            visited: Mutex::default(),
+            events: Events::new(),
+        });
+        monitor.tasks.spawn(Arc::clone(&monitor).follow_members());
+        monitor.tasks.spawn(Arc::clone(&monitor).follow_disks());
+        monitor
+            .tasks
+            .spawn(Arc::clone(&monitor).follow_queue_managers());
+        monitor
+    }
+
+    fn is_paused(&self) -> bool {
+        let nodes = self.members.lock().as_ref().map(|it| it.members.len());
+        nodes > Some(ALWAYS_SAMPLED_NODES_MAX)
+            && self.visited.lock().is_none_or(|at| at.elapsed() >= IN_USE)
+    }
+
+    /// Notes that the console is in use. If sampling was paused, waits briefly for new samples.
+    pub(crate) async fn visit(self: &Arc<Self>) {
+        let was_paused = self.is_paused();
+        *self.visited.lock() = Some(Instant::now());
+        if was_paused {
+            self.read_members().await;
+            drop(timeout(RESUME_WAIT, join_all(self.sample_due(Duration::ZERO))).await);
+        }
+    }
+
+    async fn follow_members(self: Arc<Self>) {
+        loop {
+            if !self.is_paused() {
+                self.read_members().await;
+            }
+            sleep(LIVE_INTERVAL).await;
+        }
+    }
+
+    async fn follow_disks(self: Arc<Self>) {
+        loop {
+            sleep(IDLE_INTERVAL).await;
+            let members = self.members().filter(|_| !self.is_paused());
+            let members = members.unwrap_or_default().members.into_iter();
+            let reads: Vec<_> = members.map(|member| self.low_disk(member)).collect();
+            let low = join_all(reads).await.into_iter().flatten().collect();
+            *self.low_disks.lock() = low;
+        }
+    }
+
+    async fn low_disk(&self, member: pb::Member) -> Option<(String, u64)> {
+        if member.role == "unreachable" {
+            return None;
+        }
+        let request = pb::DescribeNodeRequest {
+            node: member.name.clone(),
+        };
+        let report = timeout(SAMPLE_TIMEOUT, self.client.call(request)).await;
+        let free = report.ok()?.ok()?.disk_free_bytes?;
+        (free < DISK_LOW_BYTES).then_some((member.name, free))
+    }
+
+    pub(crate) fn low_disks(&self) -> Vec<(String, u64)> {
+        self.low_disks.lock().clone()
+    }
+
+    async fn read_members(&self) {
+        // The local node answers these, and fails only while it stops.
+        if let Ok(sets) = self.client.replica_sets("").await {
+            *self.replica_sets.lock() = sets;
+        }
+        if let Ok(clusters) = self.client.uniform_clusters().await {
+            *self.uniform_clusters.lock() = clusters.into();
+        }
+        if let Ok(members) = self.client.members().await {
+            self.set_members(members);
+        }
+    }
+
+    fn set_members(&self, members: pb::ListMembersResponse) {
+        let mut trackers = self.trackers.lock();
+        let names = members
+            .members
+            .iter()
+            .flat_map(|member| &member.queue_managers);
+        *trackers = names
+            .map(|name| {
+                (
+                    name.clone(),
+                    trackers.remove(name).unwrap_or_else(|| Tracker::new(name)),
+                )
+            })
+            .collect();
+        let mut known = self.members.lock();
+        self.events.compare_members(known.as_ref(), &members);
+        *known = Some(members);
+    }
+
+    async fn follow_queue_managers(self: Arc<Self>) {
+        loop {
+            if !self.is_paused() {
+                let is_watched = self.watched.lock().elapsed() < IDLE_INTERVAL;
+                self.sample_due(if is_watched {
+                    LIVE_INTERVAL
+                } else {
+                    IDLE_INTERVAL
+                });
+            }
+            sleep(LIVE_INTERVAL / 4).await;
+        }
+    }
+
+    /// Samples each queue manager in its own task, unless its last sample is newer than `interval`.
+    fn sample_due(
+        self: &Arc<Self>,
+        interval: Duration,
+    ) -> Vec<tokio::task::JoinHandle<Option<()>>> {
+        let start = |tracker: &Arc<Tracker>| {
+            let mut timing = Arc::clone(&tracker.timing).try_lock_owned().ok()?;
+            let is_due = timing.is_none_or(|(ended, took)| {
+                ended.elapsed() >= (took * PAUSE_FACTOR).clamp(interval, IDLE_INTERVAL)
+            });
+            let (monitor, tracker) = (Arc::clone(self), Arc::clone(tracker));
+            is_due.then(|| {
+                self.tasks
+                    .spawn(async move { *timing = monitor.sample(&tracker).await })
+            })
+        };
+        self.trackers.lock().values().filter_map(start).collect()
+    }
+
+    async fn sample(&self, tracker: &Tracker) -> Timing {
+        let started = Instant::now();
+        let previous = tracker.latest.lock().clone().ok();
+        let sample = timeout(
+            SAMPLE_TIMEOUT,
+            Sample::take(&self.client, &tracker.name, previous.as_deref()),
+        )
+        .await;
+        let sample = sample.unwrap_or_else(|_| Err(Error::unavailable("its node does not answer")));
+        if let Ok(sample) = &sample {
+            tracker.history.lock().record(sample);
+            self.events
+                .compare_samples(&tracker.name, previous.as_deref(), sample);
+        }
+        if let Err(error) = &sample {
+            self.events.note_unavailable(&tracker.name, &error.text);
+        }
+        *tracker.latest.lock() = sample.map(Arc::new);
+        Some((Instant::now(), started.elapsed()))
+    }
+
+    /// Takes a new sample after a change, so that the next page shows its effect.
+    pub(crate) async fn resample(&self, qmgr: &str) {
+        let Some(tracker) = self.trackers.lock().get(qmgr).cloned() else {
+            return;
+        };
+        let mut timing = tracker.timing.lock().await;
+        *timing = self.sample(&tracker).await;
+    }
+
+    /// Keeps the short sampling interval for a while.
+    pub(crate) fn watch(&self) {
+        *self.watched.lock() = Instant::now();
+        *self.visited.lock() = Some(Instant::now());
+    }
+
+    /// Brings the samples up to date, as far as that is quick.
+    pub(crate) async fn freshen(self: &Arc<Self>) {
+        drop(timeout(PAGE_WAIT, join_all(self.sample_due(Duration::ZERO))).await);
+    }
+
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        let trackers = self.trackers.lock();
+        Snapshot(
+            trackers
+                .values()
+                .map(|tracker| (tracker.name.clone(), tracker.latest.lock().clone()))
+                .collect(),
+            Arc::clone(&self.uniform_clusters.lock()),
+        )
+    }
+
+    pub(crate) fn members(&self) -> Option<pb::ListMembersResponse> {
+        self.members.lock().clone()
+    }
+
+    pub(crate) fn replica_sets(&self) -> Vec<pb::ReplicaSet> {
+        self.replica_sets.lock().clone()
+    }
+
+    /// The last hour of a metric.
+    pub(crate) fn series(&self, qmgr: &str, metric: &Metric) -> Vec<Point> {
+        let tracker = self.trackers.lock().get(qmgr).cloned();
+        tracker
+            .map(|tracker| tracker.history.lock().series(metric))
+            .unwrap_or_default()
+    }
+}
