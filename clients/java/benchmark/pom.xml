@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.ferrymq</groupId>
     <artifactId>ferrymq-parent</artifactId>
-    <version>0.3.0</version>
+    <version>0.4.0</version>
   </parent>
   <artifactId>ferrymq-benchmark</artifactId>
   <description>The program of `cargo xtask bench --only java`</description>

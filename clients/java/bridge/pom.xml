@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.ferrymq</groupId>
     <artifactId>ferrymq-parent</artifactId>
-    <version>0.3.0</version>
+    <version>0.4.0</version>
   </parent>
   <artifactId>ferrymq-bridge</artifactId>
   <description>An example that moves messages exactly once between FerryMQ and another JMS broker</description>

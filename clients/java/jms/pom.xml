@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.ferrymq</groupId>
     <artifactId>ferrymq-parent</artifactId>
-    <version>0.3.0</version>
+    <version>0.4.0</version>
   </parent>
   <artifactId>ferrymq-jms</artifactId>
   <description>The FerryMQ client for jakarta.jms</description>

@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.ferrymq</groupId>
     <artifactId>ferrymq-parent</artifactId>
-    <version>0.3.0</version>
+    <version>0.4.0</version>
   </parent>
   <artifactId>ferrymq-spring-boot-starter</artifactId>
   <description>Configures JMS in Spring Boot for FerryMQ</description>
