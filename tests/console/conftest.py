@@ -3,7 +3,6 @@
 import os
 import shutil
 from collections.abc import Iterator
-from importlib.util import find_spec
 from typing import NoReturn
 
 import pytest
@@ -16,7 +15,7 @@ expect.set_options(timeout=PATIENCE * 1000)
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    if {"browser", "nginx", "pymqrest_installed"} & set(item.fixturenames):
+    if {"browser", "nginx"} & set(item.fixturenames):
         item.add_marker("tools")
 
 
@@ -60,12 +59,6 @@ def single() -> Iterator[Cluster]:
 def rest(cluster: Cluster) -> Iterator[Http]:
     with cluster.http("administrator") as session:
         yield session
-
-
-@pytest.fixture
-def pymqrest_installed() -> None:
-    if not find_spec("pymqrest"):
-        unavailable("pymqrest", "pymqrest is not installed; it needs Python 3.12 or newer")
 
 
 @pytest.fixture(scope="session")

@@ -114,7 +114,7 @@ class Cluster(launcher.Cluster):
             self.add_user(name, *self._users_to_add.pop(name))
         return name
 
-    def queue(self, qmgr: str, attributes: str = "") -> "Queue":
+    def queue(self, qmgr: str, attributes: str = "") -> Queue:
         """A new queue whose messages are dead-lettered at their first failure."""
         name = f"TEST.Q{next(self._numbers):03}"
         self.mqsc(
@@ -145,7 +145,7 @@ class Queue:
         self.cluster, self.qmgr, self.name = cluster, qmgr, name
 
     @property
-    def dlq(self) -> "Queue":
+    def dlq(self) -> Queue:
         return Queue(self.cluster, self.qmgr, f"DLQ.{self.name}")
 
     def page(self, tab: str = "messages") -> str:

@@ -18,7 +18,7 @@ def resource(queue: Queue) -> str:
     return f"{BASE}/messaging/qmgr/{queue.qmgr}/queue/{queue.name}/message"
 
 
-@pytest.mark.usefixtures("pymqrest_installed")
+@pytest.mark.tools
 def test_pymqrest_administers_queues_and_channels(cluster: Cluster) -> None:
     program = Path(__file__).with_name("pymqrest_program.py")
     url = f"{cluster.origins['QM1']}/ibmmq/rest/v2"

@@ -103,7 +103,7 @@ def test_a_publication_reaches_a_subscription(rest: Http, cluster: Cluster) -> N
     cluster.mqsc("QM2", "DELETE SUB(V1.SUB)")
 
 
-@pytest.mark.usefixtures("pymqrest_installed")
+@pytest.mark.tools
 def test_pymqrest_checks_a_replicated_queue_manager(single: Cluster) -> None:
     cluster = single
     cluster.nodes[0].configure("replication", 'nodes = ["node1"]')

@@ -29,7 +29,7 @@ pub(crate) fn build(workspace: &Workspace, folder: &Path) -> Result<()> {
 /// Writes its package to `out`, and runs the README's example from that against `binary`.
 pub(crate) fn package(workspace: &Workspace, binary: &Path, out: &Path) -> Result<()> {
     if on_path("mvn").is_none() {
-        eprintln!("xtask: the Java library is not packaged: install a JDK and Maven");
+        eprintln!("xtask: the Java library is not packaged: install Java 25 and Maven 3.10");
         return Ok(());
     }
     let mut script = workspace.command(workspace.root.join("deploy/packages/java.sh"));

@@ -11,6 +11,9 @@ const CLIENT: &str = "clients/python";
 
 const REQUIREMENTS: &str = "tests/console/requirements.txt";
 
+/// Fails on an interpreter that is too old or cannot create virtual environments.
+const USABLE: &str = "import ensurepip, sys; assert sys.version_info >= (3, 15)";
+
 /// A virtual environment in the target directory, with the client and all test dependencies installed.
 pub(crate) struct Python<'a> {
     workspace: &'a Workspace,
@@ -24,8 +27,8 @@ impl<'a> Python<'a> {
             workspace,
             interpreter: folder.join("bin/python"),
         };
-        if !succeeds(&mut python.module(".", &["pip", "--version"])) {
-            let mut create = system_interpreter();
+        if !succeeds(Command::new(&python.interpreter).args(["-c", USABLE])) {
+            let mut create = Command::new(system_interpreter(workspace)?);
             workspace.step(create.args(["-m", "venv", "--clear"]).arg(&folder))?;
         }
         let mut install = python.module(".", &["pip", "install", "--quiet", "--no-compile"]);
@@ -76,28 +79,18 @@ impl<'a> Python<'a> {
     }
 }
 
-/// Prefers Python 3.12 or newer, which one REST client in the tests requires.
-fn system_interpreter() -> Command {
-    let command = |version: &str| {
-        let mut command = Command::new(format!("python{version}"));
-        // A pyenv shim runs only a version that is selected.
-        command.env("PYENV_VERSION", version);
-        command
-    };
-    let mut versions = ["3.12", "3.13", "3.14"].into_iter();
-    let usable =
-        versions.find(|version| succeeds(command(version).args(["-c", "import ensurepip"])));
-    usable.map_or_else(|| Command::new("python3"), command)
-}
-
-/// Whether virtual environments can be created.
-pub(crate) fn is_installed() -> bool {
-    succeeds(system_interpreter().args(["-c", "import ensurepip"]))
+fn system_interpreter(workspace: &Workspace) -> Result<PathBuf> {
+    if succeeds(Command::new("python3").args(["-c", USABLE])) {
+        return Ok("python3".into());
+    }
+    let prefix = crate::tools::conda(workspace, "python=3.15");
+    let prefix = prefix.ok_or("put Python 3.15 or later, with venv, on PATH as python3")?;
+    Ok(prefix.join("bin/python3"))
 }
 
 /// Whether the headers of Python and OpenSSL are installed.
 pub(crate) fn can_compile_proton() -> bool {
     let header = "import os, sysconfig; os.stat(sysconfig.get_path('include') + '/Python.h')";
-    succeeds(system_interpreter().args(["-c", header]))
+    succeeds(Command::new("python3").args(["-c", header]))
         && succeeds(Command::new("pkg-config").arg("openssl"))
 }

@@ -57,13 +57,6 @@ const NEEDS: &[Need] = &[
 
 const TEST_NEEDS: &[Need] = &[
     Need {
-        name: "Python 3 with venv",
-        why: "the Python client is tested",
-        packages: &[&["python3-venv"]],
-        required: true,
-        present: crate::python::is_installed,
-    },
-    Need {
         name: "openssl",
         why: "tests create certificates as a company CA would",
         packages: &[&["openssl"]],
@@ -112,20 +105,6 @@ const CLIENT_NEEDS: &[Need] = &[
         packages: &[&["jq"]],
         required: false,
         present: || on_path("jq").is_some(),
-    },
-    Need {
-        name: "a JDK and Maven",
-        why: "the AMQP listener is tested with Qpid JMS",
-        packages: &[&["default-jdk-headless", "maven"]],
-        required: false,
-        present: || on_path("javac").and(on_path("mvn")).is_some(),
-    },
-    Need {
-        name: "Node.js and npm",
-        why: "the AMQP listener is tested with rhea",
-        packages: &[&["nodejs", "npm"]],
-        required: false,
-        present: || on_path("npm").is_some(),
     },
     Need {
         name: "the headers of Python and OpenSSL",

@@ -170,7 +170,6 @@ def test_a_task_that_cannot_put_back_is_cancelled_at_its_next_await(dev, local, 
     assert (received, contents(local, orders)) == (["x"], [])
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="asyncio.timeout needs Python 3.11")
 def test_a_timeout_that_comes_too_late_leaves_no_cancellation(dev, local, orders, at_commit):
     local.put(orders, "x")
     source = dev.get_only(orders)

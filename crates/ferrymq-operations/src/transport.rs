@@ -1,6 +1,5 @@
 //! How calls reach a node: over a client's connection, or inside the node's own process.
 
-use std::convert::Infallible;
 use std::fmt;
 
 use ferrymq_client::{Admin, ClientError};
@@ -48,7 +47,6 @@ impl<T, E> Responses<T, E> {
     }
 
     /// The remaining responses.
-    #[must_use]
     pub fn into_stream(self) -> BoxStream<'static, Result<T, E>> {
         self.0
     }
@@ -63,7 +61,7 @@ impl<T, E> fmt::Debug for Responses<T, E> {
 /// A channel to the services of this process.
 #[must_use]
 pub fn in_process(services: Routes) -> Channel {
-    let never = |error: Infallible| -> tonic::transport::Error { match error {} };
+    let never = |error: !| -> tonic::transport::Error { error };
     Channel::new(MapErr::new(services, never))
 }
 

@@ -8,14 +8,14 @@
 
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <qpid.version>2.10.0</qpid.version>
+    <qpid.version>2.11.0</qpid.version>
   </properties>
 
   <profiles>
     <profile>
       <id>javax</id>
       <properties>
-        <qpid.version>1.16.0</qpid.version>
+        <qpid.version>1.17.0</qpid.version>
       </properties>
     </profile>
     <!-- ActiveMQ Classic: its broker, its client, and the Spring that reads activemq.xml. -->
@@ -25,12 +25,12 @@
         <dependency>
           <groupId>org.apache.activemq</groupId>
           <artifactId>activemq-spring</artifactId>
-          <version>6.1.7</version>
+          <version>6.4.1</version>
         </dependency>
         <dependency>
           <groupId>org.springframework</groupId>
           <artifactId>spring-context</artifactId>
-          <version>6.2.15</version>
+          <version>7.1.1</version>
         </dependency>
       </dependencies>
     </profile>
@@ -41,12 +41,12 @@
         <dependency>
           <groupId>org.springframework</groupId>
           <artifactId>spring-jms</artifactId>
-          <version>6.2.15</version>
+          <version>7.1.1</version>
         </dependency>
         <dependency>
           <groupId>org.springframework</groupId>
           <artifactId>spring-context</artifactId>
-          <version>6.2.15</version>
+          <version>7.1.1</version>
         </dependency>
       </dependencies>
     </profile>
@@ -61,12 +61,12 @@
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-console-standalone</artifactId>
-      <version>1.14.5</version>
+      <version>6.1.3</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 
@@ -83,9 +83,9 @@
             <configuration>
               <artifactItems>
                 <artifactItem>
-                  <groupId>org.apache.activemq</groupId>
+                  <groupId>org.apache.artemis</groupId>
                   <artifactId>apache-artemis</artifactId>
-                  <version>2.44.0</version>
+                  <version>2.56.0</version>
                   <classifier>bin</classifier>
                   <type>zip</type>
                   <includes>*/bin/**,*/lib/**</includes>

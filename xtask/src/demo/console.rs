@@ -1,6 +1,5 @@
 //! A three-node cluster with traffic and failures, to explore in the console until Ctrl-C.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -65,7 +64,7 @@ const ROUTES: [(&str, &str); 4] = [
 ];
 
 /// Returns only if the cluster cannot be set up.
-pub(super) fn run(binary: &Path) -> Result<Infallible> {
+pub(super) fn run(binary: &Path) -> Result<!> {
     // Its directory holds the command line's context, apart from the user's own.
     let mut launcher = super::cluster::launcher(binary)?;
     if let Some(password) = std::env::var_os("FERRYMQ_ADMIN_PASSWORD") {

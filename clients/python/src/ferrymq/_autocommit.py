@@ -1,7 +1,5 @@
 """Calls outside a transaction: each takes effect once, or raises."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable

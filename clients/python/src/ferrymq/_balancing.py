@@ -1,7 +1,5 @@
 """Follows the requests of a uniform cluster to move to another member."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What the classes of the two interfaces share: their state, and the `Call` of each method."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Finds the channel definitions, and tries their addresses in order."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os
@@ -216,7 +214,7 @@ class Connector:
             transport.close()
             text = "this is another queue manager with the same name"
             raise MQError(Reason.RECONNECT_QMID_MISMATCH, text, name)
-        except (MQError, Interrupted):  # Interrupted: another address was faster.
+        except MQError, Interrupted:  # Interrupted: another address was faster.
             is_last = address is None or address == channel.addresses[-1]
             if is_last and not wanted and isinstance(self._definitions, Source):
                 self._definitions.report_failure(channel)

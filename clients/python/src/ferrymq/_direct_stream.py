@@ -5,8 +5,6 @@ reader, which triples the CPU time of a round trip. The Cython layer is private,
 falls back to the public interface if its signatures have changed.
 """
 
-from __future__ import annotations
-
 import functools
 from collections import deque
 from collections.abc import Callable

@@ -1,23 +1,18 @@
 """Runs the calls of the synchronous interface on their connection's thread."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import sys
 import threading
 import weakref
 from collections.abc import Callable
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from ._base import BaseDriver
 from ._job import Call, Job, rescuing
 from ._link import Link
-from ._tasks import T
 from ._thread_host import Latch, ThreadHost
 from .errors import InDoubtError, MQError, Reason
-
-_Wrapped = TypeVar("_Wrapped")
 
 _drivers: weakref.WeakSet[Driver] = weakref.WeakSet()
 
@@ -40,12 +35,12 @@ class Driver(BaseDriver):
         _drivers.add(self)
 
     @overload
-    def run(self, call: Call[T]) -> T: ...
+    def run[T](self, call: Call[T]) -> T: ...
 
     @overload
-    def run(self, call: Call[T], wrap: Callable[[T], _Wrapped]) -> _Wrapped: ...
+    def run[T, Wrapped](self, call: Call[T], wrap: Callable[[T], Wrapped]) -> Wrapped: ...
 
-    def run(self, call: Call[T], wrap: Callable[[T], Any] | None = None) -> Any:
+    def run[T](self, call: Call[T], wrap: Callable[[T], Any] | None = None) -> Any:
         """Callers return the result at once: an interruption after this could not undo it."""
         if self._host.is_current or sys.is_finalizing():
             raise MQError(Reason.HCONN_ERROR, "a finalizer cannot wait for this connection")

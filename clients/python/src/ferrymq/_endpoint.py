@@ -1,7 +1,5 @@
 """Client channel definitions and addresses, and their URL and MQSERVER notations."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A consumer: hands out messages or batches, each in a unit of work of its own."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import deque
 from collections.abc import Sequence
@@ -88,7 +86,7 @@ class Feed:
             finally:
                 self._receiving -= 1
                 self._make_room()
-        except (MQError, Interrupted):
+        except MQError, Interrupted:
             self.give_back()
             if self._stopped or self._link.closed:
                 return None

@@ -6,8 +6,6 @@ New work then waits, and the session is retired when the last ticket is gone. A 
 only waits for a message holds no ticket.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from typing import Literal

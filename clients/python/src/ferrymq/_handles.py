@@ -1,10 +1,7 @@
 """Queue and subscription handles that survive a reconnect."""
 
-from __future__ import annotations
-
 import contextlib
 from abc import ABC, abstractmethod
-from typing import Generic, TypeVar
 
 from ._link import STALE_SESSION_SECONDS, Link
 from ._retry import Backoff
@@ -14,8 +11,6 @@ from .errors import ConnectionLostError, MQError, Reason
 from .message import Message, PropertyValue, from_wire, oneof_value
 from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
-
-_State = TypeVar("_State")
 
 _MQQDT_PERMANENT_DYNAMIC = 2
 _MQQDT_TEMPORARY_DYNAMIC = 3
@@ -40,7 +35,7 @@ def _obstacle(call: pb.OpenCall) -> balancing.Obstacle | None:
     return balancing.OBSTACLE_BROWSE if call.browse else None
 
 
-class Handle(ABC, Generic[_State]):
+class Handle[State](ABC):
     """An object at the queue manager that is opened again on each new session."""
 
     is_durable = False
@@ -51,7 +46,7 @@ class Handle(ABC, Generic[_State]):
         self._obstacle = obstacle
         self.calls = Scope()
         # The open is a task of its own, so that an interrupted caller cannot leak the handle.
-        self._opening: tuple[Session, Task[_State]] | None = None
+        self._opening: tuple[Session, Task[State]] | None = None
         self._closing: Future[None] | None = None
 
     async def open(self) -> None:
@@ -68,7 +63,7 @@ class Handle(ABC, Generic[_State]):
         if not self._closing:
             self.link.objects.handles[self] = None
 
-    async def restore(self, session: Session) -> _State:
+    async def restore(self, session: Session) -> State:
         if self._closing:
             raise _closed_error()
         if session.failure:
@@ -101,7 +96,7 @@ class Handle(ABC, Generic[_State]):
 
         return adopt
 
-    async def on(self, session: Session) -> _State:
+    async def on(self, session: Session) -> State:
         """Return the state on `session`, waiting for the old session to release the object."""
         backoff = None
         while True:
@@ -116,7 +111,7 @@ class Handle(ABC, Generic[_State]):
     async def number(self, session: Session) -> int:
         """The handle number of the queue on `session`."""
 
-    def give_back(self) -> None:
+    def give_back(self) -> None:  # noqa: B027
         """A handle holds no messages."""
 
     def close(self) -> Future[None]:
@@ -137,10 +132,10 @@ class Handle(ABC, Generic[_State]):
                     await self._release(session, task.result())
 
     @abstractmethod
-    async def _open(self, session: Session) -> _State: ...
+    async def _open(self, session: Session) -> State: ...
 
     @abstractmethod
-    async def _release(self, session: Session, state: _State) -> None: ...
+    async def _release(self, session: Session, state: State) -> None: ...
 
 
 class QueueHandle(Handle[pb.OpenAnswer]):

@@ -4,8 +4,6 @@ A call that gets 9022 or 9023 has done nothing. It moves the connection, or wait
 is repeated. A put leaves a member with a full disk in the same way.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

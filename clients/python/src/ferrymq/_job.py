@@ -1,7 +1,5 @@
 """One call of the application: its time limit, and what happens if its caller goes away."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -10,11 +8,10 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Generic
 
 from ._link import Link
 from ._retry import Deadline
-from ._tasks import Callback, Future, Interrupted, Scope, T, Task, Timer, Work, wait
+from ._tasks import Callback, Future, Interrupted, Scope, Task, Timer, Work, wait
 from .errors import MQError, Reason, TimeLimitError
 
 _CLOSE_SECONDS = 10.0
@@ -49,7 +46,7 @@ def _limit_error() -> MQError:
 
 
 @dataclass(slots=True)
-class Call(Generic[T]):
+class Call[T]:
     """Protocol logic to run for the application."""
 
     work: Callable[[], Work[T]]
@@ -63,7 +60,7 @@ class Call(Generic[T]):
     argument, and returns any result that the interrupted caller must receive after all."""
 
 
-class Job(Generic[T]):
+class Job[T]:
     """Created on the caller's thread. `start` and `abandon` run on the host's."""
 
     def __init__(self, link: Link, call: Call[T], finished: Callback) -> None:
@@ -134,7 +131,7 @@ class Job(Generic[T]):
         self._finished()
 
 
-def rescuing(call: Call[T], job: Job[T]) -> Call[T | None]:
+def rescuing[T](call: Call[T], job: Job[T]) -> Call[T | None]:
     """The call that follows an interruption of `job`, in place of `abandon`."""
     rescue, undo = call.rescue, call.undo
     assert rescue, "checked by the caller"
@@ -156,7 +153,7 @@ def asks_to_stop(error: BaseException) -> bool:
     """Whether an exception only ends the program or task, and is no failure of the work."""
     if isinstance(error, SystemExit):
         return error.code in (None, 0)
-    if sys.version_info >= (3, 11) and isinstance(error, BaseExceptionGroup):  # noqa: F821
+    if isinstance(error, BaseExceptionGroup):
         return all(map(asks_to_stop, error.exceptions))
     stops = KeyboardInterrupt | GeneratorExit | asyncio.CancelledError
     return isinstance(error, stops) or type(error).__name__ == "GreenletExit"

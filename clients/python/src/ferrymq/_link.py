@@ -1,7 +1,5 @@
 """The life of a connection: connecting, replacing a lost session, and closing."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import logging
@@ -18,7 +16,7 @@ from ._outcome import Inquiry
 from ._retry import Backoff, Deadline, is_transient, uptime
 from ._session import NotSentError, Session
 from ._settings import Settings
-from ._tasks import Future, Host, Interrupted, Scope, T, Task, Work, wait
+from ._tasks import Future, Host, Interrupted, Scope, Task, Work, wait
 from ._wire import check_usable
 from .ccdt.selection import required_name
 from .errors import ConnectError, ConnectionLostError, MQError, Reason, TimeLimitError
@@ -109,7 +107,7 @@ class Link:
             self.close()
             raise
 
-    async def run(
+    async def run[T](
         self,
         operation: Callable[[Session], Work[T]],
         *,
@@ -226,7 +224,7 @@ class Link:
     def warn(self, text: str, *arguments: object) -> None:
         self.host.notify(_log.warning, text, *arguments)
 
-    def clean_up(self, work: Work[T]) -> Task[T]:
+    def clean_up[T](self, work: Work[T]) -> Task[T]:
         """Run work that outlives its caller. Closing the connection waits for it."""
         task = self.host.spawn(work)
         self._cleanups.add(task)

@@ -1,7 +1,5 @@
 """The put and get calls that connections and transactions share."""
 
-from __future__ import annotations
-
 from ._base import BaseOperations, handle_of
 from ._driver import Driver
 from ._requests import Get, Put

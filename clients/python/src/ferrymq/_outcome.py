@@ -1,7 +1,5 @@
 """Asks a queue manager for the outcome of a put or commit whose answer was lost."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 

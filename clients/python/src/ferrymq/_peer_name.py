@@ -1,7 +1,5 @@
 """SSLPEER patterns, with the same rules as crates/ferrymq-authority."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Tells a node that a long download is arriving, because its ping waits behind the data."""
 
-from __future__ import annotations
-
 RECEIPT = bytes([0, 0, 0, 0xFE, 0, 0, 0, 0, 0])
 """An empty HTTP/2 frame of an unassigned type, which other servers must ignore."""
 

@@ -4,8 +4,6 @@ It runs in a helper process, so that pings are answered while the application ho
 import only the standard library and modules that do the same.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pickle

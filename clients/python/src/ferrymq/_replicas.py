@@ -1,7 +1,5 @@
 """Finds the active replica: all are asked at once, and each answers when it takes over."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Turns the arguments of calls into protocol requests."""
 
-from __future__ import annotations
-
 from ._handles import QueueHandle
 from ._link import Link
 from ._retry import Deadline

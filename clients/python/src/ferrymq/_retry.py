@@ -1,7 +1,5 @@
 """Deadlines, backoff, and which errors are worth another attempt."""
 
-from __future__ import annotations
-
 import math
 import random
 import time

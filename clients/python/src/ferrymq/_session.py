@@ -1,7 +1,5 @@
 """One Session stream: batches calls into frames and routes answers to their callers."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import time

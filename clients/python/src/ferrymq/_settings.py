@@ -1,7 +1,5 @@
 """Connection settings and credentials."""
 
-from __future__ import annotations
-
 import base64
 import math
 import os

@@ -6,8 +6,6 @@ not use asyncio's tasks: `asyncio.run` cancels those before they have released t
 running asyncio loop is visible to every greenlet of a gevent program.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import threading
@@ -15,12 +13,11 @@ import time
 import types
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from .errors import MQError, Reason
 
-T = TypeVar("T")
-Work = Coroutine[Any, Any, T]
+type Work[T] = Coroutine[Any, Any, T]
 Callback = Callable[[], object]
 Options = list[tuple[str, int | str]]
 Metadata = tuple[tuple[str, str | bytes], ...]
@@ -119,12 +116,12 @@ class Host(ABC):
     def stop(self) -> None:
         """The connection has closed."""
 
-    def spawn(self, work: Work[T]) -> Task[T]:
+    def spawn[T](self, work: Work[T]) -> Task[T]:
         task = Task(self, work)
         task.start()
         return task
 
-    async def in_thread(
+    async def in_thread[T](
         self, function: Callable[[], T], discard: Callable[[T], object] = lambda _: None
     ) -> T:
         """Call a function that blocks. `discard` gets a result that nobody waits for any more."""
@@ -145,7 +142,7 @@ class Host(ABC):
         return future.result()
 
 
-class Future(Generic[T]):
+class Future[T]:
     """A result that comes later. The first result counts."""
 
     def __init__(self) -> None:
@@ -207,7 +204,7 @@ def _any_done(futures: tuple[Future[Any], ...]) -> bool:
     return False
 
 
-class Task(Future[T]):
+class Task[T](Future[T]):
     """Runs a coroutine that suspends only in `wait`."""
 
     def __init__(self, host: Host, work: Work[T]) -> None:

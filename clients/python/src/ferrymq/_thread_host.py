@@ -1,7 +1,5 @@
 """The background thread of a synchronous connection. Python runs no signal handler in it."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import sys
@@ -12,7 +10,7 @@ from collections.abc import Callable
 
 from grpc._cython import cygrpc  # type: ignore[attr-defined]
 
-from ._tasks import Callback, Host, Options, T, Task, Wire, Work
+from ._tasks import Callback, Host, Options, Task, Wire, Work
 from ._wire import ThreadWire
 from .errors import MQError, Reason
 
@@ -184,7 +182,7 @@ class Latch:
             pass
 
 
-def run_alone(start: Callable[[Host], Work[T]]) -> T:
+def run_alone[T](start: Callable[[Host], Work[T]]) -> T:
     """Run protocol logic that belongs to no connection, and wait for its result."""
     host, latch = ThreadHost(), Latch()
     task = Task(host, start(host))

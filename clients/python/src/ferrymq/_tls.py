@@ -1,7 +1,5 @@
 """TLS handshakes that enforce a channel's cipher spec and peer name."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from dataclasses import dataclass, field

@@ -1,12 +1,10 @@
 """One verified gRPC connection to one queue manager."""
 
-from __future__ import annotations
-
 import os
 import re
 import urllib.parse
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 from google.protobuf.message import Message as Proto
@@ -20,8 +18,6 @@ from ._tasks import Future, Host, Metadata, Options, Wire, wait
 from ._tunnel import Tunnel
 from .errors import MQError, Reason
 from .v1 import messaging_pb2 as pb
-
-_Response = TypeVar("_Response", bound=Proto)
 
 _SERVICE = "/ferrymq.v1.Messaging/"
 _DISCOVERY = "/ferrymq.v1.Discovery/"
@@ -140,16 +136,16 @@ class Transport:
         answer = await self.call("Locate", request, pb.LocateResponse, timeout + hold, _DISCOVERY)
         return answer.location if answer.HasField("location") else None
 
-    async def call(
+    async def call[Response: Proto](
         self,
         method: str,
         request: Proto,
-        response: type[_Response],
+        response: type[Response],
         timeout: float,
         service: str = _SERVICE,
         *,
         headers: Metadata = (),
-    ) -> _Response:
+    ) -> Response:
         if not self._closed.done:
             data = request.SerializeToString()
             answer = self.wire.call(service + method, data, timeout, self._headers() + headers)

@@ -4,8 +4,6 @@ grpcio cannot make a channel's TLS connection: it can neither show the server's 
 restrict versions and suites, nor name the channel in ALPN, nor adopt a socket.
 """
 
-from __future__ import annotations
-
 import array
 import contextlib
 import dataclasses

@@ -1,7 +1,5 @@
 """Units of work, and what an interruption does to them."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os
@@ -13,7 +11,7 @@ from ._link import Link
 from ._requests import Get, Put, put_result
 from ._retry import Deadline, uptime
 from ._session import Pending, Session
-from ._tasks import Future, Host, Interrupted, T, Timer, Work
+from ._tasks import Future, Host, Interrupted, Timer, Work
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .message import Message, milliseconds
 from .v1 import messaging_pb2 as pb
@@ -208,7 +206,7 @@ class Unit:
             self._gets.clear()
             self._notify_back(pb.BackCall(release=True))
 
-    async def _following(self, operation: Callable[[Session], Work[T]]) -> T:
+    async def _following[T](self, operation: Callable[[Session], Work[T]]) -> T:
         """Run a put or get, again on the new session if the connection moves before it has work."""
         search = None
         while True:
@@ -327,7 +325,7 @@ class Unit:
         call.unit_of_work_id = self.id
         try:
             return list((await self.session.call(pb.SessionCall(back=call))).done.backouts)
-        except (ConnectionLostError, BackedOutError):
+        except ConnectionLostError, BackedOutError:
             return []
 
     def undo(self, get: Get | None = None) -> None:

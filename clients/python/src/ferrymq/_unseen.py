@@ -1,7 +1,5 @@
 """Messages that an interrupted `Connection.get` has removed, and nobody has seen."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 from collections.abc import Callable

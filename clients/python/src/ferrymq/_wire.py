@@ -1,7 +1,5 @@
 """The `Wire` that runs on grpcio's threads, and the checks that grpcio can run after a fork."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os
@@ -98,7 +96,7 @@ class ThreadWire(Wire):
         ended: Future[None] = Future()
         try:
             stream = DirectStream(self._channel, method, metadata, receive, ended)
-        except (AttributeError, TypeError):
+        except AttributeError, TypeError:
             read = self._public_stream(method, metadata, receive, ended)
         else:
             self._send, read = (

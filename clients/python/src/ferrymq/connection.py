@@ -1,7 +1,5 @@
 """`connect` and the connection that it returns."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 

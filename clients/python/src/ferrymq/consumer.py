@@ -1,7 +1,5 @@
 """Consumers and subscriptions: iterators of messages, each in its own transaction."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ._base import BaseBatch, BaseConsumer, BaseDelivery, BaseLoop

@@ -1,7 +1,5 @@
 """Exceptions and reason codes."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Sequence
 from enum import IntEnum

@@ -1,11 +1,9 @@
 """Messages, and their conversion to and from the wire format."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from enum import IntEnum
 
 from . import _charsets
@@ -232,8 +230,8 @@ def oneof_value(item: pb.Property | pb.Attribute) -> PropertyValue:
 
 def _put_time(time_ms: int) -> datetime | None:
     try:
-        return datetime.fromtimestamp(time_ms / 1000, timezone.utc)
-    except (ValueError, OverflowError, OSError):
+        return datetime.fromtimestamp(time_ms / 1000, UTC)
+    except ValueError, OverflowError, OSError:
         # A sender that sets the context can write any number; the message must stay readable.
         return None
 

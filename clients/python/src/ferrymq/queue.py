@@ -1,7 +1,5 @@
 """Open queues."""
 
-from __future__ import annotations
-
 from ._base import BaseQueue, handle_of
 from ._closing import Closing
 from ._driver import Driver

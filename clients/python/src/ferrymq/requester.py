@@ -1,7 +1,5 @@
 """The requesting side of request/reply."""
 
-from __future__ import annotations
-
 from ._base import request_call
 from ._closing import Closing
 from ._operations import Operations

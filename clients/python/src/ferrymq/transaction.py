@@ -1,10 +1,8 @@
 """Transactions (units of work)."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Self
 
 from ._base import BaseTransaction
 from ._driver import Driver
@@ -15,8 +13,6 @@ from .errors import MQError
 from .v1 import messaging_pb2 as pb
 
 __all__ = ["Backout", "Transaction", "new_unit_id"]
-
-_Self = TypeVar("_Self", bound="Transaction")
 
 
 @dataclass(frozen=True)
@@ -67,7 +63,7 @@ class Transaction(Operations, BaseTransaction):
         """Undo the work without counting a failed attempt."""
         return _backouts(self._link.run(self._back(release=True)))
 
-    def __enter__(self: _Self) -> _Self:
+    def __enter__(self) -> Self:
         self._managed = True
         return self
 

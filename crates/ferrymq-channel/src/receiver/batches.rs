@@ -301,7 +301,7 @@ impl ReceiverMca {
         match result {
             Ok(Reply::PutsDone(done)) => together.remove_done(done),
             // The unit of work could not begin.
-            Err(cause) => failure = Some(cause).filter(|_| !together.batch_is_over),
+            Err(cause) => failure = (!together.batch_is_over).then_some(cause),
             Ok(_) => {
                 let failure = ReasonCode::UNEXPECTED_ERROR.into();
                 return self.queue_manager_refused("put messages", failure, effects);

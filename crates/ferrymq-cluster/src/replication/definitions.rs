@@ -1,6 +1,5 @@
 //! Whether a node has the definitions that it needs to run a replicated queue manager.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use ferrymq_replica::{Replica, ReplicaStore};
@@ -43,7 +42,7 @@ pub(super) async fn report_lag(
     replication: &Replication,
     store: &ReplicaStore,
     replica: &Replica,
-) -> Infallible {
+) -> ! {
     let mut verified = None;
     loop {
         let needed = Note::from_bytes(&store.state().note).map_or(0, |note| note.definitions);
@@ -62,7 +61,7 @@ pub(super) async fn report_lag(
 }
 
 /// Raises the store's format with the command version, because a standby stores whatever the active replica writes.
-pub(super) async fn raise_format(replication: &Replication, store: &ReplicaStore) -> Infallible {
+pub(super) async fn raise_format(replication: &Replication, store: &ReplicaStore) -> ! {
     let store = store.clone();
     follow_command_version(replication.host(), move |to| store.raise_revision(to)).await;
     std::future::pending().await

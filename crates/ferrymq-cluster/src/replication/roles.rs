@@ -1,6 +1,5 @@
 //! A running replica: it starts an engine when it is elected, and drops it whole when it loses the lead or hands over.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -137,10 +136,10 @@ impl Roles<'_> {
         };
         tokio::select! {
             exit = work => exit,
-            never = self.publish() => match never {},
-            never = self.hand_over_when_sick(&handed_over) => match never {},
-            never = definitions::raise_format(self.replication, self.store) => match never {},
-            never = definitions::report_lag(self.replication, self.store, self.replica) => match never {},
+            never = self.publish() => never,
+            never = self.hand_over_when_sick(&handed_over) => never,
+            never = definitions::raise_format(self.replication, self.store) => never,
+            never = definitions::report_lag(self.replication, self.store, self.replica) => never,
         }
     }
 
@@ -155,7 +154,7 @@ impl Roles<'_> {
 
     /// Runs beside the other work, because a takeover or the engine's stop may be waiting for the same disk. For that reason the
     /// lead moves first, which ends the engine's commits.
-    async fn hand_over_when_sick(&self, handed_over: &Notify) -> Infallible {
+    async fn hand_over_when_sick(&self, handed_over: &Notify) -> ! {
         let host = self.replication.host();
         let (qmgr, own) = (self.name, host.config().node_id());
         let mut policy = SickLeaderPolicy::new(host.config().replication.election_timeout.0);
@@ -191,7 +190,7 @@ impl Roles<'_> {
     }
 
     /// Tells the node the state of the group, and the group its wanted nodes.
-    async fn publish(&self) -> Infallible {
+    async fn publish(&self) -> ! {
         let host = self.replication.host();
         let (mut group, mut definitions) = (self.replica.watch(), host.metadata().watch());
         let (mut told, mut shared) = (Vec::new(), SharedView::new(host, self.name));

@@ -126,10 +126,7 @@ impl Source {
             }
             Self::Maven(goal) => {
                 if !works("mvn", "--version") || !works("javac", "-version") {
-                    return Err(
-                        "needs Maven and a JDK; on Debian, install maven and default-jdk-headless"
-                            .into(),
-                    );
+                    return Err("needs Java 25 and Maven 3.10".into());
                 }
                 fs::create_dir_all(root)?;
                 fs::write(root.join("pom.xml"), POM)?;

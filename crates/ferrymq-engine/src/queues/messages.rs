@@ -219,7 +219,7 @@ impl Queues {
         let is_marked = q.marks.is_some();
         let was_stalled = entry.state != State::Locked && q.stalled() > 0;
         if let Some(keys) = &mut q.keys {
-            let stored = Some(position).filter(|_| entry.is_persistent());
+            let stored = entry.is_persistent().then_some(position);
             keys.remove(sequence, stored.unwrap_or(Position::ZERO));
             q.announce_offers(&mut self.woken, &mut self.released);
         }

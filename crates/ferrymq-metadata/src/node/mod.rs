@@ -16,7 +16,6 @@ mod versions;
 mod voter_recovery;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -101,7 +100,7 @@ pub(crate) struct Inner {
     pub(crate) divergence: Divergence,
     shortage: Arc<Shortage>,
     log: Mutex<LogThread>,
-    closed: Mutex<Option<oneshot::Receiver<Infallible>>>,
+    closed: Mutex<Option<oneshot::Receiver<!>>>,
     /// What runs beside Raft until the shutdown.
     tasks: Mutex<JoinSet<()>>,
 }

@@ -29,7 +29,6 @@ impl Metadata {
     }
 
     /// Opens a new connection to the peer listener of `node`.
-    #[must_use]
     pub fn connect_peer(&self, node: u64) -> Connecting {
         match self.inner.node(node) {
             Some(peer) => match peer.exclusion() {

@@ -6,7 +6,6 @@
 mod rows;
 mod snapshot;
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 
@@ -54,7 +53,7 @@ struct Held {
     // Dropped in this order.
     store: Arc<dyn StateStore>,
     shortage: Arc<Shortage>,
-    _closed: oneshot::Sender<Infallible>,
+    _closed: oneshot::Sender<!>,
 }
 
 impl Held {
@@ -68,7 +67,7 @@ impl Held {
 #[derive(Debug)]
 pub(crate) struct StateMachine {
     held: Arc<Held>,
-    closed: Option<oneshot::Receiver<Infallible>>,
+    closed: Option<oneshot::Receiver<!>>,
     snapshots: Arc<SnapshotDirectory>,
     contents: Arc<Applicable>,
     shown: watch::Sender<AppliedDefinitions>,
@@ -169,7 +168,7 @@ impl StateMachine {
     }
 
     /// Ends, with an error, when the row store is let go. To be taken once.
-    pub(crate) fn closed(&mut self) -> Option<oneshot::Receiver<Infallible>> {
+    pub(crate) fn closed(&mut self) -> Option<oneshot::Receiver<!>> {
         self.closed.take()
     }
 

@@ -4,7 +4,6 @@
 //! times. A row that differs twice in the same way is a real difference, and the value that a majority has is the right one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
@@ -36,7 +35,7 @@ type Differences = BTreeMap<RowKey, BTreeMap<u64, Option<u64>>>;
 type Followers = BTreeMap<u64, u64>;
 
 /// Compares after each takeover, after a replica has come into sync, and once a day.
-pub(super) async fn run(replica: &Replica) -> Infallible {
+pub(super) async fn run(replica: &Replica) -> ! {
     // By replica id, the interruptions that it had before the last pass.
     let (mut compared, mut due) = (BTreeMap::<u64, u64>::new(), Instant::now());
     loop {

@@ -57,8 +57,8 @@ pub(super) async fn run(replica: &Replica) -> Ended {
         () = replica.stopping().cancelled() => Ended::Shutdown,
         ended = monitor.run() => ended,
         Err(error) = follow_purges(replica) => Ended::Failed(error.to_string()),
-        never = Box::pin(comparison::run(replica)) => match never {},
-        never = Box::pin(standby_disks::run(replica)) => match never {},
+        never = Box::pin(comparison::run(replica)) => never,
+        never = Box::pin(standby_disks::run(replica)) => never,
     };
     let store = &replica.local().store;
     if store.divergence().is_some() {

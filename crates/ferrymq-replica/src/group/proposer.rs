@@ -1,6 +1,5 @@
 //! Takeover, and the leader's ordered proposals and proofs of leadership.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -124,7 +123,7 @@ impl Leader {
         &self,
         mut batches: mpsc::UnboundedReceiver<Batch<Command>>,
         proposed: mpsc::UnboundedSender<Batch<Outcome>>,
-    ) -> Result<Infallible, Deposed> {
+    ) -> Result<!, Deposed> {
         let mut due = Instant::now();
         loop {
             let Batch {
@@ -158,7 +157,7 @@ impl Leader {
         &self,
         mut tickets: watch::Receiver<u64>,
         on_event: &impl Fn(Event),
-    ) -> Result<Infallible, Deposed> {
+    ) -> Result<!, Deposed> {
         let raft = self.replica.raft();
         let mut server = raft.server_metrics();
         loop {
@@ -181,7 +180,7 @@ impl Leader {
     }
 
     /// Ends a leadership that cannot make progress. openraft itself keeps a leader without a majority in office.
-    async fn supervise(&self) -> Result<Infallible, Deposed> {
+    async fn supervise(&self) -> Result<!, Deposed> {
         let config = &self.replica.local().config;
         let mut server = self.replica.raft().server_metrics();
         let (mut last_applied, mut progress_at) = (None, Duration::ZERO);
@@ -236,7 +235,7 @@ async fn report_commits(
     mut proposed: mpsc::UnboundedReceiver<Batch<Outcome>>,
     uncommitted: &Uncommitted,
     on_event: &impl Fn(Event),
-) -> Result<Infallible, Deposed> {
+) -> Result<!, Deposed> {
     loop {
         let Batch {
             entries,

@@ -1,7 +1,6 @@
 //! What a leader knows about the disks of the other voters: how full their journals are, and how long their writes take.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -181,7 +180,7 @@ impl Replica {
 }
 
 /// Keeps the reports current whenever the replica leads.
-pub(super) async fn run(replica: &Replica) -> Infallible {
+pub(super) async fn run(replica: &Replica) -> ! {
     let mut status = replica.watch();
     loop {
         // The replica holds the sender, so these waits do not fail.
@@ -190,13 +189,13 @@ pub(super) async fn run(replica: &Replica) -> Infallible {
         tokio::select! {
             biased;
             () = deposed => {}
-            never = poll(replica) => match never {},
+            never = poll(replica) => never,
         }
         *replica.local().standby_disks.0.lock() = State::default();
     }
 }
 
-async fn poll(replica: &Replica) -> Infallible {
+async fn poll(replica: &Replica) -> ! {
     let (mut calls, mut asked) = (FuturesUnordered::new(), BTreeSet::new());
     let mut due = Instant::now();
     loop {

@@ -1,7 +1,6 @@
 //! In-process access to the gRPC services for REST and the console, so that all three share one authorisation path.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -388,7 +387,7 @@ impl Gateway {
             request.headers_mut().insert(FORWARDED_USER, header.clone());
             let response = channel.clone().oneshot(request.map(tonic::body::Body::new));
             async move {
-                Ok::<Response, Infallible>(match response.await {
+                Ok::<Response, !>(match response.await {
                     Ok(response) => response.map(Body::new),
                     Err(error) => Status::from_error(error.into()).into_http(),
                 })

@@ -50,7 +50,6 @@ pub(crate) mod ui;
 mod uniform;
 mod visit;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
@@ -168,7 +167,7 @@ async fn ticks(visit: Visit) -> impl IntoResponse {
             .session
             .user
             .is_current()
-            .then(|| (Ok::<_, Infallible>(Event::default().data("refresh")), visit))
+            .then(|| (Ok::<_, !>(Event::default().data("refresh")), visit))
     });
     Sse::new(ticks.take_until(stopped))
 }

@@ -1,7 +1,5 @@
 """Runs the protocol logic on the application's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -10,7 +8,6 @@ import inspect
 import logging
 import math
 import os
-import sys
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
@@ -20,7 +17,7 @@ from .._base import BaseDriver
 from .._job import Call, Job, rescuing
 from .._link import Link
 from .._outcome import Inquiry
-from .._tasks import Callback, Host, Options, T, Wire
+from .._tasks import Callback, Host, Options, Wire
 from ..errors import InDoubtError, MQError, Reason
 from ._wire import AioWire
 
@@ -147,7 +144,7 @@ def _resolve(future: asyncio.Future[None]) -> None:
         future.set_result(None)
 
 
-async def _run(
+async def _run[T](
     link: Link, host: LoopHost, call: Call[T], finished: asyncio.Future[None] | None = None
 ) -> T:
     finished = finished or host.loop.create_future()
@@ -176,7 +173,7 @@ async def _run(
     return job.result()
 
 
-async def _tidy_up(link: Link, host: LoopHost, call: Call[T]) -> None:
+async def _tidy_up[T](link: Link, host: LoopHost, call: Call[T]) -> None:
     """Run a close or backout, which the end of the process would do as well."""
     finished: asyncio.Future[None] = host.loop.create_future()
 
@@ -195,7 +192,7 @@ class _Caller:
         task = asyncio.current_task()
         assert task, "only a task can await"
         self._task = task
-        self._cancelling = task.cancelling() if sys.version_info >= (3, 11) else 0
+        self._cancelling = task.cancelling()
 
     @property
     def is_application(self) -> bool:
@@ -204,15 +201,14 @@ class _Caller:
         return not code or os.path.dirname(code.co_filename) != os.path.dirname(__file__)
 
     def cancel_again(self, *message: object) -> None:
-        if sys.version_info >= (3, 11):
-            # An `asyncio.timeout` that has ended meanwhile has withdrawn its request.
-            if self._task.done() or self._task.cancelling() <= self._cancelling:
-                return
-            self._task.uncancel()
+        # An `asyncio.timeout` that has ended meanwhile has withdrawn its request.
+        if self._task.done() or self._task.cancelling() <= self._cancelling:
+            return
+        self._task.uncancel()
         self._task.cancel(*message[:1])
 
 
-async def _rescue(
+async def _rescue[T](
     link: Link, host: LoopHost, call: Call[T], caller: _Caller, cancellation: BaseException
 ) -> T:
     """Run a short call despite cancellations. If it has a result, the next await is cancelled."""
@@ -255,11 +251,11 @@ class Driver(BaseDriver):
         super().__init__(Link(self._host, arguments))
         self._host.start(_watch_for_exit(self.core, self._host))
 
-    async def run(self, call: Call[T]) -> T:
+    async def run[T](self, call: Call[T]) -> T:
         """Callers return the result without yielding: a cancellation could not undo it."""
         return await _run(self.core, self._host, call)
 
-    async def close(self, call: Call[T]) -> None:
+    async def close[T](self, call: Call[T]) -> None:
         """Run a close, or the backout for an exception."""
         if not self.core.inherited:
             await _tidy_up(self.core, self._host, call)

@@ -1,9 +1,7 @@
 """Results that can be awaited, or used directly in `async with` and `async for`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Coroutine, Generator
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .consumer import Consumer, Delivery
 
@@ -14,17 +12,13 @@ class _Managed(Protocol):
     async def __aexit__(self, kind: Any, error: Any, traceback: Any, /) -> None: ...
 
 
-_Object = TypeVar("_Object", bound=_Managed)
-_Consumer = TypeVar("_Consumer", bound=Consumer)
-
-
-class Opening(Coroutine[Any, Any, _Object]):
+class Opening[Object: _Managed](Coroutine[Any, Any, Object]):
     """A coroutine whose result is an asynchronous context manager."""
 
-    def __init__(self, work: Coroutine[Any, Any, _Object]) -> None:
+    def __init__(self, work: Coroutine[Any, Any, Object]) -> None:
         self._work = work
 
-    def __await__(self) -> Generator[Any, None, _Object]:
+    def __await__(self) -> Generator[Any, None, Object]:
         return self._work.__await__()
 
     def send(self, value: Any) -> Any:
@@ -36,7 +30,7 @@ class Opening(Coroutine[Any, Any, _Object]):
     def close(self) -> None:
         self._work.close()
 
-    async def __aenter__(self) -> _Object:
+    async def __aenter__(self) -> Object:
         self._object = await self._work
         await self._object.__aenter__()
         return self._object
@@ -45,7 +39,7 @@ class Opening(Coroutine[Any, Any, _Object]):
         await self._object.__aexit__(kind, error, traceback)
 
 
-class OpeningConsumer(Opening[_Consumer]):
+class OpeningConsumer[C: Consumer](Opening[C]):
     def __aiter__(self) -> AsyncIterator[Delivery]:
         return _OpeningLoop(self._work)
 

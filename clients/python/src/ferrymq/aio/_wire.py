@@ -1,7 +1,5 @@
 """A gRPC channel on `grpc.aio`."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections import deque
@@ -10,11 +8,11 @@ from typing import Any
 
 import grpc
 
-from .._tasks import Callback, Future, Metadata, Options, T, Wire, Work
+from .._tasks import Callback, Future, Metadata, Options, Wire, Work
 from .._wire import starting_aio
 
 
-def _drive(work: Work[T]) -> Future[T]:
+def _drive[T](work: Work[T]) -> Future[T]:
     """Run a coroutine without an asyncio task.
 
     When `asyncio.run` ends it cancels all tasks at once, and the application's tasks still need

@@ -1,7 +1,5 @@
 """`connect` and the connection that it returns."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Callable
 
@@ -11,7 +9,6 @@ from .._endpoint import Reconnect
 from .._handles import Cursor, QueueHandle
 from .._job import Call, closing
 from .._settings import Secret
-from .._tasks import T
 from ..errors import MQError
 from ..message import Message
 from ._closing import Closing
@@ -156,6 +153,6 @@ class Connection(Operations, BaseConnection, Closing):
         """See `ferrymq.Connection.close`."""
         await self._link.close(self._close())
 
-    async def _opened(self, call: Call[None], result: Callable[[], T]) -> T:
+    async def _opened[T](self, call: Call[None], result: Callable[[], T]) -> T:
         await self._link.run(call)
         return result()

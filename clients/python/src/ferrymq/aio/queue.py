@@ -1,7 +1,5 @@
 """Open queues and requesters."""
 
-from __future__ import annotations
-
 from .._base import BaseQueue, request_call
 from .._handles import QueueHandle
 from .._job import closing

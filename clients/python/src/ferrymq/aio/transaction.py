@@ -1,9 +1,7 @@
 """Puts, gets and transactions."""
 
-from __future__ import annotations
-
 import contextlib
-from typing import TypeVar
+from typing import Self
 
 from .._base import BaseOperations, BaseTransaction, handle_of
 from .._requests import Get, Put
@@ -13,8 +11,6 @@ from ..message import Message, MessageLike
 from ..transaction import Backout, _backouts
 from ._driver import Driver
 from .queue import Queue
-
-_Self = TypeVar("_Self", bound="Transaction")
 
 
 class Operations(BaseOperations):
@@ -90,7 +86,7 @@ class Transaction(Operations, BaseTransaction):
         """Undo the work without counting a failed attempt."""
         return _backouts(await self._link.run(self._back(release=True)))
 
-    async def __aenter__(self: _Self) -> _Self:
+    async def __aenter__(self) -> Self:
         self._managed = True
         return self
 

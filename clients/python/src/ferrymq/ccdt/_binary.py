@@ -5,8 +5,6 @@ a trailer, the exit lists and the peer name. The lengths must add up exactly: un
 could be a peer name or an exit. `clients/ccdt-binary-vectors.json` specifies this for all clients.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -1,7 +1,5 @@
 """Opens HTTP(S) connections, through the proxy that the Rust client would choose."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import os

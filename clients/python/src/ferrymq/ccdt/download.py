@@ -1,7 +1,5 @@
 """Downloads a table over HTTP(S), and keeps the last good copy on disk."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import tempfile
@@ -32,7 +30,7 @@ def download(url: str, tls: TlsFiles) -> bytes:
             if response.length and len(data) <= SIZE_BYTES_MAX:
                 raise ConnectionError("the connection closed before the end of the table")
             return bytes(data)
-    except (ValueError, http.client.InvalidURL):
+    except ValueError, http.client.InvalidURL:
         # Their texts quote the URL, which may hold secrets.
         raise download_error("invalid URL") from None
     except (OSError, http.client.HTTPException, MQError) as error:

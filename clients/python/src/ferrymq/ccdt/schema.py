@@ -1,7 +1,5 @@
 """Decodes a CCDT and checks its keys and types."""
 
-from __future__ import annotations
-
 import difflib
 import functools
 import json
@@ -91,7 +89,7 @@ def load(data: bytes, unknown: list[UnknownKey] | None = None) -> Any:
             f"line {error.lineno}, column {error.colno}: {error.msg} "
             "(JSON allows no comments, trailing commas or placeholders)"
         ) from None
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         raise CcdtError("the JSON is nested too deeply or has too long a number") from None
     return _check(document, _TABLE, "$", [] if unknown is None else unknown)
 

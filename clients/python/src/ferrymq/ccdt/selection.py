@@ -1,7 +1,5 @@
 """The order in which entries are tried. clients/ccdt-vectors.json specifies the algorithm."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Keeps a table up to date from its file or URL, falling back on the last good copy."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

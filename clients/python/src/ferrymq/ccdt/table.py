@@ -1,7 +1,5 @@
 """Turns a CCDT into channel definitions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

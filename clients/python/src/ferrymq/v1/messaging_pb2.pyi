@@ -289,7 +289,7 @@ class Property(_message.Message):
     float32: float
     float64: float
     string: str
-    def __init__(self, name: _Optional[str] = ..., boolean: bool = ..., bytes: _Optional[bytes] = ..., int8: _Optional[int] = ..., int16: _Optional[int] = ..., int32: _Optional[int] = ..., int64: _Optional[int] = ..., float32: _Optional[float] = ..., float64: _Optional[float] = ..., string: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., boolean: _Optional[bool] = ..., bytes: _Optional[bytes] = ..., int8: _Optional[int] = ..., int16: _Optional[int] = ..., int32: _Optional[int] = ..., int64: _Optional[int] = ..., float32: _Optional[float] = ..., float64: _Optional[float] = ..., string: _Optional[str] = ...) -> None: ...
 
 class Message(_message.Message):
     __slots__ = ("descriptor", "data")
@@ -331,7 +331,7 @@ class PutRequest(_message.Message):
     retain: bool
     warn_if_no_subscriptions: bool
     delivery_delay_ms: int
-    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., object_queue_manager: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., unit_of_work_id: _Optional[bytes] = ..., context: _Optional[_Union[ContextOption, str]] = ..., context_handle: _Optional[int] = ..., new_message_id: bool = ..., new_correlation_id: bool = ..., fail_if_quiescing: bool = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., retain: bool = ..., warn_if_no_subscriptions: bool = ..., delivery_delay_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., object_queue_manager: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., unit_of_work_id: _Optional[bytes] = ..., context: _Optional[_Union[ContextOption, str]] = ..., context_handle: _Optional[int] = ..., new_message_id: _Optional[bool] = ..., new_correlation_id: _Optional[bool] = ..., fail_if_quiescing: _Optional[bool] = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., retain: _Optional[bool] = ..., warn_if_no_subscriptions: _Optional[bool] = ..., delivery_delay_ms: _Optional[int] = ...) -> None: ...
 
 class PutResponse(_message.Message):
     __slots__ = ("message_id", "correlation_id", "resolved_queue", "resolved_queue_manager", "reason", "group_id", "message_sequence_number")
@@ -389,7 +389,7 @@ class GetRequest(_message.Message):
     convert: Conversion
     properties: PropertyOption
     message_token: bytes
-    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., wait_ms: _Optional[int] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., length_max: _Optional[int] = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., all_messages_available: bool = ..., fail_if_quiescing: bool = ..., selector: _Optional[str] = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., message_token: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., wait_ms: _Optional[int] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., length_max: _Optional[int] = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., all_messages_available: _Optional[bool] = ..., fail_if_quiescing: _Optional[bool] = ..., selector: _Optional[str] = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., message_token: _Optional[bytes] = ...) -> None: ...
 
 class NoMessage(_message.Message):
     __slots__ = ()
@@ -443,7 +443,7 @@ class BrowseRequest(_message.Message):
     length_max: int
     convert: Conversion
     fail_if_quiescing: bool
-    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., limit: _Optional[int] = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., all_messages_available: bool = ..., selector: _Optional[str] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., wait_ms: _Optional[int] = ..., length_max: _Optional[int] = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., fail_if_quiescing: bool = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., queue: _Optional[str] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., limit: _Optional[int] = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., all_messages_available: _Optional[bool] = ..., selector: _Optional[str] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., wait_ms: _Optional[int] = ..., length_max: _Optional[int] = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., fail_if_quiescing: _Optional[bool] = ...) -> None: ...
 
 class BrowseResponse(_message.Message):
     __slots__ = ("message", "position", "examined", "reason", "message_length", "message_token")
@@ -535,7 +535,7 @@ class PutCall(_message.Message):
     brief: bool
     handle: int
     logical_order: bool
-    def __init__(self, put: _Optional[_Union[PutRequest, _Mapping]] = ..., syncpoint: _Optional[bytes] = ..., data_length: _Optional[int] = ..., brief: bool = ..., handle: _Optional[int] = ..., logical_order: bool = ...) -> None: ...
+    def __init__(self, put: _Optional[_Union[PutRequest, _Mapping]] = ..., syncpoint: _Optional[bytes] = ..., data_length: _Optional[int] = ..., brief: _Optional[bool] = ..., handle: _Optional[int] = ..., logical_order: _Optional[bool] = ...) -> None: ...
 
 class GetCall(_message.Message):
     __slots__ = ("get", "syncpoint", "wait_unlimited", "handle", "under_cursor", "accept_truncated", "syncpoint_if_persistent", "logical_order")
@@ -555,7 +555,7 @@ class GetCall(_message.Message):
     accept_truncated: bool
     syncpoint_if_persistent: bool
     logical_order: bool
-    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., syncpoint: _Optional[bytes] = ..., wait_unlimited: bool = ..., handle: _Optional[int] = ..., under_cursor: bool = ..., accept_truncated: bool = ..., syncpoint_if_persistent: bool = ..., logical_order: bool = ...) -> None: ...
+    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., syncpoint: _Optional[bytes] = ..., wait_unlimited: _Optional[bool] = ..., handle: _Optional[int] = ..., under_cursor: _Optional[bool] = ..., accept_truncated: _Optional[bool] = ..., syncpoint_if_persistent: _Optional[bool] = ..., logical_order: _Optional[bool] = ...) -> None: ...
 
 class OpenCall(_message.Message):
     __slots__ = ("queue", "object_queue_manager", "input", "browse", "output", "inquire", "save_all_context", "pass_identity_context", "pass_all_context", "set_identity_context", "set_all_context", "fail_if_quiescing", "selector", "set", "dynamic_queue", "co_operative", "topic_object", "topic_string", "binding")
@@ -597,7 +597,7 @@ class OpenCall(_message.Message):
     topic_object: str
     topic_string: str
     binding: Binding
-    def __init__(self, queue: _Optional[str] = ..., object_queue_manager: _Optional[str] = ..., input: _Optional[_Union[InputUse, str]] = ..., browse: bool = ..., output: bool = ..., inquire: bool = ..., save_all_context: bool = ..., pass_identity_context: bool = ..., pass_all_context: bool = ..., set_identity_context: bool = ..., set_all_context: bool = ..., fail_if_quiescing: bool = ..., selector: _Optional[str] = ..., set: bool = ..., dynamic_queue: _Optional[str] = ..., co_operative: bool = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., binding: _Optional[_Union[Binding, str]] = ...) -> None: ...
+    def __init__(self, queue: _Optional[str] = ..., object_queue_manager: _Optional[str] = ..., input: _Optional[_Union[InputUse, str]] = ..., browse: _Optional[bool] = ..., output: _Optional[bool] = ..., inquire: _Optional[bool] = ..., save_all_context: _Optional[bool] = ..., pass_identity_context: _Optional[bool] = ..., pass_all_context: _Optional[bool] = ..., set_identity_context: _Optional[bool] = ..., set_all_context: _Optional[bool] = ..., fail_if_quiescing: _Optional[bool] = ..., selector: _Optional[str] = ..., set: _Optional[bool] = ..., dynamic_queue: _Optional[str] = ..., co_operative: _Optional[bool] = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., binding: _Optional[_Union[Binding, str]] = ...) -> None: ...
 
 class OpenAnswer(_message.Message):
     __slots__ = ("handle", "resolved_queue", "resolved_queue_manager")
@@ -653,7 +653,7 @@ class SubscribeCall(_message.Message):
     on_request: bool
     without_properties: bool
     fail_if_quiescing: bool
-    def __init__(self, name: _Optional[str] = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., character_wildcards: bool = ..., selector: _Optional[str] = ..., queue: _Optional[str] = ..., queue_manager: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., user_data: _Optional[str] = ..., expiry: _Optional[int] = ..., durable: bool = ..., create: bool = ..., resume: bool = ..., new_publications_only: bool = ..., on_request: bool = ..., without_properties: bool = ..., fail_if_quiescing: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., topic_object: _Optional[str] = ..., topic_string: _Optional[str] = ..., character_wildcards: _Optional[bool] = ..., selector: _Optional[str] = ..., queue: _Optional[str] = ..., queue_manager: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., user_data: _Optional[str] = ..., expiry: _Optional[int] = ..., durable: _Optional[bool] = ..., create: _Optional[bool] = ..., resume: _Optional[bool] = ..., new_publications_only: _Optional[bool] = ..., on_request: _Optional[bool] = ..., without_properties: _Optional[bool] = ..., fail_if_quiescing: _Optional[bool] = ...) -> None: ...
 
 class SubscribeAnswer(_message.Message):
     __slots__ = ("handle", "name", "subscription_id", "topic", "queue", "queue_handle", "resumed")
@@ -671,7 +671,7 @@ class SubscribeAnswer(_message.Message):
     queue: str
     queue_handle: int
     resumed: bool
-    def __init__(self, handle: _Optional[int] = ..., name: _Optional[str] = ..., subscription_id: _Optional[bytes] = ..., topic: _Optional[str] = ..., queue: _Optional[str] = ..., queue_handle: _Optional[int] = ..., resumed: bool = ...) -> None: ...
+    def __init__(self, handle: _Optional[int] = ..., name: _Optional[str] = ..., subscription_id: _Optional[bytes] = ..., topic: _Optional[str] = ..., queue: _Optional[str] = ..., queue_handle: _Optional[int] = ..., resumed: _Optional[bool] = ...) -> None: ...
 
 class RequestPublicationsCall(_message.Message):
     __slots__ = ("handle",)
@@ -765,7 +765,7 @@ class BrowseCall(_message.Message):
     mark_for_all: bool
     unmark: bool
     unmark_for_all: bool
-    def __init__(self, handle: _Optional[int] = ..., step: _Optional[_Union[BrowseStep, str]] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., lock: bool = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., logical_order: bool = ..., all_messages_available: bool = ..., fail_if_quiescing: bool = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., wait_ms: _Optional[int] = ..., wait_unlimited: bool = ..., length_max: _Optional[int] = ..., accept_truncated: bool = ..., message_token: _Optional[bytes] = ..., unmarked: bool = ..., mark: bool = ..., mark_for_all: bool = ..., unmark: bool = ..., unmark_for_all: bool = ...) -> None: ...
+    def __init__(self, handle: _Optional[int] = ..., step: _Optional[_Union[BrowseStep, str]] = ..., message_id: _Optional[bytes] = ..., correlation_id: _Optional[bytes] = ..., lock: _Optional[bool] = ..., group_id: _Optional[bytes] = ..., message_sequence_number: _Optional[int] = ..., logical_order: _Optional[bool] = ..., all_messages_available: _Optional[bool] = ..., fail_if_quiescing: _Optional[bool] = ..., convert: _Optional[_Union[Conversion, _Mapping]] = ..., properties: _Optional[_Union[PropertyOption, str]] = ..., wait_ms: _Optional[int] = ..., wait_unlimited: _Optional[bool] = ..., length_max: _Optional[int] = ..., accept_truncated: _Optional[bool] = ..., message_token: _Optional[bytes] = ..., unmarked: _Optional[bool] = ..., mark: _Optional[bool] = ..., mark_for_all: _Optional[bool] = ..., unmark: _Optional[bool] = ..., unmark_for_all: _Optional[bool] = ...) -> None: ...
 
 class UnlockCall(_message.Message):
     __slots__ = ("handle",)
@@ -789,7 +789,7 @@ class BackCall(_message.Message):
     cause: str
     reject: bool
     release: bool
-    def __init__(self, unit_of_work_id: _Optional[bytes] = ..., cause: _Optional[str] = ..., reject: bool = ..., release: bool = ...) -> None: ...
+    def __init__(self, unit_of_work_id: _Optional[bytes] = ..., cause: _Optional[str] = ..., reject: _Optional[bool] = ..., release: _Optional[bool] = ...) -> None: ...
 
 class DoneAnswer(_message.Message):
     __slots__ = ("reason", "backouts")
@@ -833,7 +833,7 @@ class ConsumeCall(_message.Message):
     input: InputUse
     handle: int
     tells_shown: bool
-    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., mode: _Optional[_Union[ConsumeMode, str]] = ..., credit: _Optional[int] = ..., input: _Optional[_Union[InputUse, str]] = ..., handle: _Optional[int] = ..., tells_shown: bool = ...) -> None: ...
+    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., mode: _Optional[_Union[ConsumeMode, str]] = ..., credit: _Optional[int] = ..., input: _Optional[_Union[InputUse, str]] = ..., handle: _Optional[int] = ..., tells_shown: _Optional[bool] = ...) -> None: ...
 
 class CreditCall(_message.Message):
     __slots__ = ("consumer", "credit", "shown")
@@ -863,7 +863,7 @@ class SettleCall(_message.Message):
     cause: str
     reject: bool
     release: bool
-    def __init__(self, consumer: _Optional[int] = ..., deliveries: _Optional[_Iterable[int]] = ..., settlement: _Optional[_Union[Settlement, str]] = ..., unit_of_work_id: _Optional[bytes] = ..., credit: _Optional[int] = ..., cause: _Optional[str] = ..., reject: bool = ..., release: bool = ...) -> None: ...
+    def __init__(self, consumer: _Optional[int] = ..., deliveries: _Optional[_Iterable[int]] = ..., settlement: _Optional[_Union[Settlement, str]] = ..., unit_of_work_id: _Optional[bytes] = ..., credit: _Optional[int] = ..., cause: _Optional[str] = ..., reject: _Optional[bool] = ..., release: _Optional[bool] = ...) -> None: ...
 
 class CancelCall(_message.Message):
     __slots__ = ("call_id",)
@@ -981,7 +981,7 @@ class GetUnitOfWorkResponse(_message.Message):
     state: UnitOfWorkState
     message_id: bytes
     open: bool
-    def __init__(self, state: _Optional[_Union[UnitOfWorkState, str]] = ..., message_id: _Optional[bytes] = ..., open: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[UnitOfWorkState, str]] = ..., message_id: _Optional[bytes] = ..., open: _Optional[bool] = ...) -> None: ...
 
 class ResolveUnitOfWorkRequest(_message.Message):
     __slots__ = ("queue_manager", "unit_of_work_id", "age_ms", "queue_manager_id", "put")
@@ -1051,7 +1051,7 @@ class LocateRequest(_message.Message):
     requester: bool
     wait_ms: int
     min_epoch: int
-    def __init__(self, queue_manager: _Optional[str] = ..., channel: _Optional[str] = ..., requester: bool = ..., wait_ms: _Optional[int] = ..., min_epoch: _Optional[int] = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., channel: _Optional[str] = ..., requester: _Optional[bool] = ..., wait_ms: _Optional[int] = ..., min_epoch: _Optional[int] = ...) -> None: ...
 
 class LocateResponse(_message.Message):
     __slots__ = ("location",)
@@ -1069,4 +1069,4 @@ class Location(_message.Message):
     active: bool
     epoch: int
     addresses: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, queue_manager: _Optional[str] = ..., active: bool = ..., epoch: _Optional[int] = ..., addresses: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., active: _Optional[bool] = ..., epoch: _Optional[int] = ..., addresses: _Optional[_Iterable[str]] = ...) -> None: ...

@@ -72,7 +72,11 @@ pub(super) fn to(definitions: &Definitions, target: &QueueManager) -> Vec<Link> 
             // The entry of a group leads to the queue manager that defines it, unless a uniform cluster shares it.
             let named = QueueManagerName::new(entry.queue_manager).ok();
             let named = named.filter(|named| definitions.queue_managers.contains_key(named));
-            let own = Some(owner).filter(|_| defined.attributes.uniform_cluster().is_none());
+            let own = defined
+                .attributes
+                .uniform_cluster()
+                .is_none()
+                .then_some(owner);
             if named.as_ref().or(own) == Some(name) {
                 let kind = ObjectKind::Kept(KeptKind::ClientConnection);
                 add(

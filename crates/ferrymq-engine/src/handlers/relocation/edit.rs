@@ -91,8 +91,7 @@ impl RelocationHandler<'_> {
             self.check_return(moving, plan)?;
         }
         // A held or delayed message failed where it is.
-        let here =
-            Some(&moving.from).filter(|_| !self.queues.is_dead(moving.queue, moving.sequence));
+        let here = (!self.queues.is_dead(moving.queue, moving.sequence)).then_some(&moving.from);
         let name = edited.to.as_ref().or(moving.origin.queue.as_ref()).or(here);
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let (descriptor, header) = self.as_put(moving, order, step.now);

@@ -181,7 +181,7 @@ impl RoutingHandler<'_> {
     ) -> Result<Destination, ReasonCode> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let is_here = queue_manager.is_none() && qmgr.queues.contains_key(name);
-        let me = Some(&qmgr.attributes.name).filter(|_| is_here);
+        let me = is_here.then_some(&qmgr.attributes.name);
         let name = ObjectName {
             queue: name.clone(),
             queue_manager: queue_manager.or(me).cloned(),

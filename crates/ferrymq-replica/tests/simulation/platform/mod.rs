@@ -11,8 +11,6 @@ pub mod task;
 pub mod thread;
 pub mod time;
 
-use std::convert::Infallible;
-
 use parking_lot::{Mutex, MutexGuard};
 
 pub use disk::{JournalDirectory as OsDisk, JournalDirectory as OsHost};
@@ -22,7 +20,7 @@ pub use raft_runtime::RaftRuntime;
 pub use rows::Rows as RocksRows;
 pub use time::Instant;
 
-pub fn random_id() -> Result<u64, Infallible> {
+pub fn random_id() -> std::io::Result<u64> {
     Ok(scheduler::random(1..u64::MAX))
 }
 

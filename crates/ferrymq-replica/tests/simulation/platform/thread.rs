@@ -4,7 +4,6 @@
 //! therefore take turns, and a sync keeps the turn. A *task* that takes such a mutex hangs the simulation, as it would stall a node.
 
 use std::cell::OnceCell;
-use std::convert::Infallible;
 use std::io;
 use std::marker::PhantomData;
 use std::panic::resume_unwind;
@@ -102,7 +101,7 @@ pub struct JoinHandle<T>(Task, PhantomData<T>);
 
 impl JoinHandle<()> {
     /// Ends the thread where it is: a store is only dropped with its process.
-    pub fn join(self) -> Result<(), Infallible> {
+    pub fn join(self) -> Result<(), !> {
         self.0.abort();
         Ok(())
     }

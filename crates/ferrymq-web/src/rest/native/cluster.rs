@@ -1,7 +1,5 @@
 //! The cluster's members, and its event stream.
 
-use std::convert::Infallible;
-
 use axum::Json;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -112,7 +110,7 @@ pub(super) async fn stream_events(caller: Caller, headers: HeaderMap) -> Result<
         None
     });
     let events = batches.flatten().map(|event| {
-        Ok::<_, Infallible>(
+        Ok::<_, !>(
             Event::default()
                 .id(event.id.to_string())
                 .event(event.kind)

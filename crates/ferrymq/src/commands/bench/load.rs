@@ -1,7 +1,6 @@
 //! The tasks of a load: each has a connection of its own.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -168,7 +167,7 @@ impl Load {
         }
         let mut consumed = tokio::select! {
             consumed = sum(consumers) => consumed?,
-            never = self.end_when_idle() => match never {},
+            never = self.end_when_idle() => never,
         };
         Ok(match self.workload {
             Workload::Put | Workload::RoundTrip => produced,
@@ -232,14 +231,14 @@ impl Load {
     }
 
     /// Ends the load when nothing arrives any more; a message that was lost would be waited for without end.
-    async fn end_when_idle(&self) -> Infallible {
+    async fn end_when_idle(&self) -> ! {
         loop {
             let last = Duration::from_nanos(self.last_sign.load(Ordering::Acquire));
             let end = last.saturating_add(self.args.idle);
             let left = end.saturating_sub(self.run.began.elapsed());
             if left.is_zero() {
                 self.over.cancel();
-                return std::future::pending().await;
+                std::future::pending::<!>().await
             }
             tokio::time::sleep(left).await;
         }
