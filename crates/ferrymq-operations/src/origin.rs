@@ -13,7 +13,7 @@ pub fn origin_text(queue: &str, topic: Option<&str>, subscription: Option<&str>)
     }
 }
 
-/// The selector for `topic T`, `subscription S` or `topic T, subscription S`; `None` for any other text.
+/// The selector for `QUEUE@QMGR`, `topic T`, `subscription S` or `topic T, subscription S`; `None` for any other text.
 #[must_use]
 pub fn origin_selector(text: &str) -> Option<String> {
     let is = |fact: &str, value: &str| {
@@ -22,7 +22,12 @@ pub fn origin_selector(text: &str) -> Option<String> {
             value.replace('\'', "''")
         )
     };
-    Some(match text.split_once(' ')? {
+    let Some(words) = text.split_once(' ') else {
+        let (queue, qmgr) = text.split_once('@')?;
+        let (queue, qmgr) = (is("Queue", queue), is("QueueManager", qmgr));
+        return Some(format!("{queue} AND {qmgr}"));
+    };
+    Some(match words {
         ("topic", rest) => match rest.split_once(", subscription ") {
             Some((topic, name)) => {
                 format!("{} AND {}", is("Topic", topic), is("Subscription", name))

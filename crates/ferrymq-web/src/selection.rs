@@ -46,10 +46,10 @@ impl Filter {
             .cause_hash
             .map(|hash| u64::from_str_radix(&hash, 16))
             .transpose();
-        let subscriber = self.origin.as_deref().and_then(origin_selector);
-        let origin_queue = self.origin.filter(|_| subscriber.is_none());
+        let by_selector = self.origin.as_deref().and_then(origin_selector);
+        let origin_queue = self.origin.filter(|_| by_selector.is_none());
         let trace = self.trace_id.map(|id| id.parse::<TraceId>()).transpose()?;
-        let selector = combined_selector(self.selector, subscriber, trace.as_ref());
+        let selector = combined_selector(self.selector, by_selector, trace.as_ref());
         Ok(pb::MoveFilter {
             message_id: optional_id(self.message_id.as_deref())?,
             correlation_id: optional_id(self.correl_id.as_deref())?,

@@ -89,14 +89,14 @@ pub(crate) fn queue(text: &str) -> Result<QueueName, String> {
 #[derive(Debug, Clone)]
 pub(crate) enum Origin {
     Queue(QueueName),
-    /// The selector for a topic, a subscription, or both.
-    Subscriber(String),
+    /// For a queue with its queue manager, a topic, or a subscription.
+    Selector(String),
 }
 
-/// A queue name, or a subscriber as `dlq groups` prints it.
+/// A queue name, or an origin as `dlq groups` prints it.
 pub(crate) fn origin(text: &str) -> Result<Origin, String> {
     match origin_selector(text) {
-        Some(selector) => Ok(Origin::Subscriber(selector)),
+        Some(selector) => Ok(Origin::Selector(selector)),
         None => queue(text).map(Origin::Queue),
     }
 }

@@ -20,6 +20,14 @@ fn undoing_a_purge_restores_neither_other_purges_nor_edited_originals() {
     node.fail("Q", "second");
     let purge = node.operation("dlq purge DLQ.Q --all --yes");
     let node = node.restart();
+    // Removed messages are listed only on request, and their origin is a filter as it is printed.
+    assert_has(&node.exits("dlq list", 4).1, "no dead letters");
+    assert_has(&node.exits("dlq groups", 4).1, "no dead letters");
+    let groups = node.run("dlq groups SYSTEM.REMOVED.MESSAGES");
+    let origin = groups.split_whitespace().find(|it| it.starts_with("Q@"));
+    let browse = "dlq browse SYSTEM.REMOVED.MESSAGES --origin";
+    assert_has(&node.run(&format!("{browse} {}", origin.unwrap())), &edited);
+    node.exits(&format!("{browse} Q@OTHER"), 4);
     node.run(&format!("dlq undo {purge}"));
     assert_eq!(
         (node.depth("DLQ.Q"), node.run("get DLQ.Q").as_str()),

@@ -214,17 +214,17 @@ fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
 
 fn summary(manifest: &Manifest, freshness: &FreshnessDocument) -> String {
     let stores = manifest.stores.iter();
-    let stores = stores.map(|it| format!("{} up to position {}", it.qmgr, it.position));
+    let stores = stores.map(|it| format!("{} up to position {}, ", it.qmgr, it.position));
     let remark = match freshness.current {
         Some(false) => Some(NOT_CURRENT.to_owned()),
         Some(true) | None => freshness.cut_text(),
     };
     format!(
-        "{}, node {} of cluster {}, {}, {} files, {} bytes{}",
+        "{}, node {} of cluster {}, {}{} files, {} bytes{}",
         time(manifest.begun_ms),
         manifest.node,
         manifest.cluster,
-        stores.collect::<Vec<_>>().join(", "),
+        stores.collect::<String>(),
         manifest.files.len(),
         manifest.bytes(),
         remark.map(|it| format!(", {it}")).unwrap_or_default()

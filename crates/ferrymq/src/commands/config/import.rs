@@ -30,8 +30,7 @@ const UNFINISHED: &str = "the file may be partly imported; check which commands 
 
 const INHERITED: &str = "nothing is imported, because users would have more access than the script gives them. Accept that with --keep-grants, or revoke it, also in objects.mqsc. First give the queues, topics, routes and reply queues in use their own records, as in docs/reference/authority.md#remove-the-broad-grants-of-init; otherwise calls are refused and channels dead-letter messages (2035)";
 
-const FAILING_RESTRICTION: &str =
-    "nothing is imported while a command that controls access fails; correct or remove it";
+const FAILING_RESTRICTION: &str = "nothing is imported while a command that keeps messages from readers fails; correct or remove it";
 
 const UNSAFE_ORDER: &str = "nothing is imported, because the order of the commands could expose messages; if applications and channels are stopped, `ferrymq mqsc -f` can run them";
 
@@ -256,7 +255,9 @@ fn judge(
                     if let Some(lines) = answer {
                         (judgement.verdict, judgement.remarks) = (Verdict::Wrong, lines);
                     }
-                    judgement.remarks.insert(0, "it controls access".to_owned());
+                    judgement
+                        .remarks
+                        .insert(0, "it keeps messages from readers".to_owned());
                 }
                 let is_wrong = judgement.verdict == Verdict::Wrong;
                 if !is_wrong {

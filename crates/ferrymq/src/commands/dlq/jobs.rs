@@ -15,6 +15,7 @@ use crate::cli::{JobArgs, JobCommand};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::layout::{Table, document, given, or_dash, table, time};
+use crate::output::plural;
 
 fn reason(job: &Job) -> Option<ReasonCode> {
     (job.reason != 0).then(|| ReasonCode::new(job.reason))
@@ -170,8 +171,8 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
     output.line(&summary(&found, "move", true))?;
     if let Some(rate) = args.rate {
         output.line(&format!(
-            "That takes at least {} seconds.",
-            found.moved.div_ceil(rate.into())
+            "That takes at least {}.",
+            plural(found.moved.div_ceil(rate.into()), "second")
         ))?;
     }
     for refusal in &found.refusals {

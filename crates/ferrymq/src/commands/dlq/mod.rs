@@ -17,7 +17,9 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_deadletter::Alert;
-use ferrymq_operations::{Operations as _, cause_hash_text, group_label, origin_text};
+use ferrymq_operations::{
+    Operations as _, REMOVED_QUEUE, cause_hash_text, group_label, origin_text,
+};
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -35,7 +37,10 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
     let (queue, to, filter, options) = match command {
         DlqCommand::List => return list(invocation).await,
         DlqCommand::Groups { queue } => {
-            let is_wanted = |it: &QueueName| queue.as_ref().is_none_or(|queue| queue == it);
+            let is_wanted = |it: &QueueName| match &queue {
+                Some(queue) => queue == it,
+                None => it.as_str() != REMOVED_QUEUE,
+            };
             return groups(invocation, is_wanted).await;
         }
         DlqCommand::Browse {
@@ -222,7 +227,8 @@ pub(super) async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, 
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = connect(invocation).await?;
-    let groups = all_groups(&connected).await?;
+    let mut groups = all_groups(&connected).await?;
+    groups.retain(|group| group.queue != REMOVED_QUEUE);
     let queues = groups.chunk_by(|a, b| a.queue == b.queue).map(|groups| {
         let each = groups.iter();
         document! {

@@ -51,10 +51,10 @@ impl MessageFilter {
             .cause
             .as_deref()
             .and_then(parse::unambiguous_cause_hash);
-        let (origin_queue, subscriber) = match &self.origin {
+        let (origin_queue, origin) = match &self.origin {
             None => (None, None),
             Some(Origin::Queue(queue)) => (Some(queue.to_string()), None),
-            Some(Origin::Subscriber(own)) => (None, Some(own.clone())),
+            Some(Origin::Selector(own)) => (None, Some(own.clone())),
         };
         Ok(MoveFilter {
             message_id: self.id.clone(),
@@ -66,7 +66,7 @@ impl MessageFilter {
             operation: self.operation.clone(),
             since_ms: since_ms(self.since)?,
             until_ms: since_ms(self.until)?,
-            selector: combined_selector(self.selector.clone(), subscriber, self.trace.as_ref()),
+            selector: combined_selector(self.selector.clone(), origin, self.trace.as_ref()),
             contains: self.contains.clone().map(Bytes::from),
             ..MoveFilter::default()
         })
