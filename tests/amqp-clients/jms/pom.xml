@@ -87,7 +87,7 @@
                   <artifactId>apache-artemis</artifactId>
                   <version>2.56.0</version>
                   <classifier>bin</classifier>
-                  <type>zip</type>
+                  <type>tar.gz</type>
                   <includes>*/bin/**,*/lib/**</includes>
                   <fileMappers>
                     <fileMapper implementation="org.codehaus.plexus.components.io.filemappers.RegExpFileMapper">

@@ -16,7 +16,7 @@
             <artifactItem>
               <groupId>org.wildfly</groupId>
               <artifactId>wildfly-dist</artifactId>
-              <version>42.0.0.Final</version>
+              <version>39.0.1.Final</version>
               <type>zip</type>
               <includes>*/jboss-modules.jar,*/modules/**,*/standalone/configuration/**</includes>
               <fileMappers>
