@@ -1,4 +1,4 @@
-//! Installs the AMQP clients, the ActiveMQ brokers and WildFly that the tests run, and lints the Java and JavaScript code.
+//! Installs the AMQP clients, the ActiveMQ brokers, WildFly and the OpenID provider that the tests run, and lints the Java and JavaScript code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use crate::run::{Workspace, emptied, on_path};
 const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
 const RHEA: &str = "tests/amqp-clients/rhea/package.json";
+const OIDC_PROVIDER: &str = "tests/console/provider/package.json";
 const SPRING_BOOT: &str = "clients/spring-boot/pom.xml";
 const WILDFLY: &str = "clients/java/tests/wildfly/pom.xml";
 const PMD: [&str; 2] = [
@@ -34,7 +35,8 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     let artemis = install_artemis(workspace);
     let classic = jms("classic", &["dependency:copy-dependencies", "-Pclassic"]);
     let spring = jms("spring", &["dependency:copy-dependencies", "-Pspring"]);
-    let rhea = install_rhea(workspace);
+    let rhea = install_npm(workspace, "rhea", RHEA);
+    let provider = install_npm(workspace, "oidc-provider", OIDC_PROVIDER);
     let wildfly = install_one(workspace, "wildfly", WILDFLY, |folder| {
         let mut maven = maven(workspace, WILDFLY);
         maven.args([
@@ -45,10 +47,10 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     });
     let library = install_library(workspace);
     for result in [
-        library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea,
+        library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea, provider,
     ] {
         if let Err(cause) = result {
-            eprintln!("xtask: continuing without an AMQP client: {cause}");
+            eprintln!("xtask: continuing without a program for tests: {cause}");
         }
     }
     workspace.target.join("amqp-clients")
@@ -68,10 +70,13 @@ pub(crate) fn lint(workspace: &Workspace) -> Result<()> {
         workspace.step(library.args(["-Pall", "compile", &output]).args(PMD))?;
         workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
     })?;
-    lint_with(workspace, "npm", &["tests/amqp-clients/rhea"], || {
-        let modules = install_rhea(workspace)?.join("node_modules");
+    let javascript = ["tests/amqp-clients/rhea", "tests/console/provider"];
+    lint_with(workspace, "npm", &javascript, || {
+        let modules = install_npm(workspace, "rhea", RHEA)?.join("node_modules");
         let mut eslint = workspace.command(modules.join(".bin/eslint"));
-        eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));
+        eslint
+            .arg("--config=tests/amqp-clients/rhea/eslint.config.js")
+            .args(javascript);
         workspace.step(eslint.env("NODE_PATH", modules))
     })
 }
@@ -121,8 +126,8 @@ fn install_jms(workspace: &Workspace, name: &str, arguments: &[&str]) -> Result<
     })
 }
 
-fn install_rhea(workspace: &Workspace) -> Result<PathBuf> {
-    install_one(workspace, "rhea", RHEA, |folder| {
+fn install_npm(workspace: &Workspace, name: &str, manifest: &str) -> Result<PathBuf> {
+    install_one(workspace, name, manifest, |folder| {
         let mut npm = workspace.command("npm");
         npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts"]);
         npm.current_dir(folder);

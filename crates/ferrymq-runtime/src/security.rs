@@ -12,10 +12,13 @@ mod certificate_user;
 mod client;
 mod explain;
 mod gateway;
+mod oidc;
 mod operations;
 mod operator;
 mod partner;
 mod principal;
+mod provider;
+mod token_keys;
 mod tokens;
 pub mod users;
 mod verifier_pool;
@@ -46,7 +49,6 @@ pub use gateway::{MONITOR_USER, Placement, accept_forwarded};
 pub use operations::{AdminRequest, FoundMessage, Operation, is_display};
 pub use operator::{authorize_forwarded, authorize_operation, has_role, identify};
 pub use partner::authorize_partner;
-use tokens::TokenVerifier;
 
 /// How often the audit log is synced and the token key files are read.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -71,13 +73,7 @@ impl fmt::Debug for Security {
 impl Security {
     /// Checks the files that `[auth]` names.
     pub fn check(config: &NodeConfig) -> Result<(), String> {
-        config
-            .auth
-            .jwt
-            .clone()
-            .map(TokenVerifier::load)
-            .transpose()
-            .map(drop)
+        authenticator::load_tokens(config).map(drop)
     }
 
     pub fn open(
@@ -96,7 +92,7 @@ impl Security {
         )?;
         Ok(Self {
             certificate_roles: config.auth.certificate_roles()?,
-            authenticator: Authenticator::new(&config.auth, metadata.clone())?,
+            authenticator: Authenticator::new(config, metadata.clone())?,
             audit: Arc::new(audit),
             rule_changes: tokio::sync::Mutex::default(),
             running: Box::new(running),
@@ -130,11 +126,18 @@ impl Security {
 
 /// Syncs the audit log and reloads token keys until the node stops.
 pub async fn maintain(security: Arc<Security>) {
+    tokio::select! {
+        () = maintain_files(&security) => {}
+        never = security.authenticator.follow_provider() => never,
+    }
+}
+
+async fn maintain_files(security: &Arc<Security>) {
     loop {
         let is_last = tokio::time::timeout(MAINTENANCE_INTERVAL, security.host.cancelled())
             .await
             .is_ok();
-        let security = Arc::clone(&security);
+        let security = Arc::clone(security);
         let work = tokio::task::spawn_blocking(move || {
             security.audit.sync(is_last);
             security.authenticator.reload_keys();

@@ -58,6 +58,20 @@ pub trait Node: Debug + Send + Sync {
         from: SocketAddr,
     ) -> Result<Arc<dyn Principal>, Status>;
 
+    /// Whether operators can sign in at an OpenID Connect provider.
+    fn has_provider(&self) -> bool;
+
+    /// The provider's page that begins a sign-in, or why the provider cannot be used.
+    async fn provider_url(&self, state: &str, secret: &str) -> Result<String, String>;
+
+    /// Signs in with the provider's code and the `secret` of [`Node::provider_url`]. The user may see the cause of a refusal.
+    async fn sign_in_with_code(
+        &self,
+        code: &str,
+        secret: &str,
+        from: SocketAddr,
+    ) -> Result<Arc<dyn Principal>, String>;
+
     /// Signs in the user of the connection's client certificate.
     ///
     /// # Errors

@@ -15,6 +15,8 @@ use crate::secret::{self, Digest};
 
 const IDLE_MAX: Duration = Duration::from_hours(2);
 const AGE_MAX: Duration = Duration::from_hours(12);
+/// The time for a sign-in at the provider.
+const ATTEMPT_AGE_MAX: Duration = Duration::from_mins(10);
 /// A further sign-in ends that user's least recently used session.
 const SESSIONS_PER_USER_MAX: usize = 256;
 /// The longest request that is read before authentication.
@@ -105,7 +107,7 @@ impl Sessions {
                 used: now,
             },
         );
-        Ok(self.set_cookie(&cookie, AGE_MAX))
+        Ok(self.set_cookie(&cookie, AGE_MAX, "Strict"))
     }
 
     pub(crate) fn find(&self, headers: &HeaderMap, interface: Interface) -> Option<Arc<Session>> {
@@ -121,7 +123,8 @@ impl Sessions {
         if let Some(key) = self.key(headers, interface) {
             self.entries.lock().remove(&key);
         }
-        self.set_cookie(&format!("{}=", self.cookie_name(interface)), Duration::ZERO)
+        let cookie = format!("{}=", self.cookie_name(interface));
+        self.set_cookie(&cookie, Duration::ZERO, "Strict")
     }
 
     pub(crate) fn create_link(&self, user: &str) -> Result<String> {
@@ -145,23 +148,44 @@ impl Sessions {
     }
 
     fn key(&self, headers: &HeaderMap, interface: Interface) -> Option<Digest> {
-        let prefix = format!("{}=", self.cookie_name(interface));
-        let lines = headers.get_all(COOKIE).iter();
-        let cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-        let cookie = cookies
-            .map(<[u8]>::trim_ascii)
-            .find(|cookie| cookie.starts_with(prefix.as_bytes()))?;
+        let cookie = find_cookie(headers, &self.cookie_name(interface))?;
         Some(Digest::of_parts(&[cookie]))
     }
 
-    fn set_cookie(&self, cookie: &str, lifetime: Duration) -> SetCookie {
+    /// Keeps `value` in the browser while its user signs in at the provider. `Lax`, because the browser returns from another site.
+    pub(crate) fn begin_attempt(&self, value: &str) -> SetCookie {
+        let cookie = format!("{}={value}", self.attempt_name());
+        self.set_cookie(&cookie, ATTEMPT_AGE_MAX, "Lax")
+    }
+
+    /// The value of [`Sessions::begin_attempt`].
+    pub(crate) fn attempt<'a>(&self, headers: &'a HeaderMap) -> Option<&'a [u8]> {
+        let name = self.attempt_name();
+        find_cookie(headers, &name)?.get(name.len() + 1..)
+    }
+
+    fn attempt_name(&self) -> String {
+        format!("ferrymq_sign_in_{}", self.port)
+    }
+
+    fn set_cookie(&self, cookie: &str, lifetime: Duration, same_site: &str) -> SetCookie {
         let secure = if self.tls { "; Secure" } else { "" };
         let seconds = lifetime.as_secs();
         [(
             SET_COOKIE,
-            format!("{cookie}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}"),
+            format!("{cookie}; Path=/; Max-Age={seconds}; HttpOnly; SameSite={same_site}{secure}"),
         )]
     }
+}
+
+/// `NAME=VALUE`.
+fn find_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a [u8]> {
+    let prefix = format!("{name}=");
+    let lines = headers.get_all(COOKIE).iter();
+    lines
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'))
+        .map(<[u8]>::trim_ascii)
+        .find(|cookie| cookie.starts_with(prefix.as_bytes()))
 }
 
 /// The `Authorization` value for a user name and password.

@@ -52,7 +52,8 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ("replication/roles::publish", &[], &[]),
     ("replication/roles::repairable_damage", &[], &[]),
     ("replication/roles::wanted_successor", &[], &[]),
-    ("security::maintain", &[], &[]),
+    ("security::maintain_files", &[], &[]),
+    ("security/tokens::follow_provider", &[], &[]),
     ("statistics::run", &["Input::PublishEvent"], &[]),
     (
         "subscriptions/arrivals::run",
@@ -126,7 +127,7 @@ mod tests {
         node/hosting::propose queue_managers/fence::fence_objects queue_managers::wait_channels
         replication/copies::local replication/definitions::check_successor replication/failover_wait::wait_for_active
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
-        replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in
+        replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in security/gateway::sign_in_with_code
         services/balancing::next_move services/discovery::locate services/dlq/failover::next services/dlq/pages::wait
         grpc/session::read services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled

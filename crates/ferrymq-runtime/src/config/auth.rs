@@ -22,13 +22,15 @@ pub struct AuthConfig {
     pub audit_size: ByteSize,
     /// Token verification; without it, tokens are refused. A claim name that starts with `/` is a JSON pointer.
     pub jwt: Option<JwtConfig>,
+    /// Sign-in to the console at the OpenID Connect provider that `[auth.jwt]` names.
+    pub oidc: Option<OidcConfig>,
 }
 
 /// `[auth.jwt]`. Relative paths are resolved against the configuration file. A claim name that starts with `/` is a JSON pointer.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JwtConfig {
-    /// The required value of `iss`.
+    /// The required value of `iss`. Without `keys` and `jwks`, the keys are fetched from this HTTPS address by OpenID Connect discovery.
     pub issuer: String,
     /// A required value of `aud`.
     pub audience: String,
@@ -37,12 +39,35 @@ pub struct JwtConfig {
     pub keys: Vec<PathBuf>,
     /// A JSON Web Key Set file.
     pub jwks: Option<PathBuf>,
+    /// The CA certificates of the provider's HTTPS server. Default: those of the system.
+    pub ca: Option<PathBuf>,
     /// The claim with the user name. Default `sub`.
     pub user_claim: Option<String>,
     /// The claim with the user's groups. Default: none.
     pub groups_claim: Option<String>,
     /// The claim with the user's roles. Default: none.
     pub roles_claim: Option<String>,
+}
+
+/// `[auth.oidc]`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OidcConfig {
+    /// The console's client id at the provider.
+    pub client_id: String,
+    /// A file with the client's secret.
+    pub client_secret_file: PathBuf,
+    /// The console's address as browsers use it, ending in `/console/oidc-callback`.
+    pub redirect_url: String,
+    /// Scopes to request besides `openid`, such as `groups`. Default: none.
+    #[serde(default)]
+    pub scopes: Vec<String>,
+}
+
+impl JwtConfig {
+    pub(crate) const fn has_key_files(&self) -> bool {
+        !self.keys.is_empty() || self.jwks.is_some()
+    }
 }
 
 impl Default for AuthConfig {
@@ -54,6 +79,7 @@ impl Default for AuthConfig {
             password_checks: (cores / 2).clamp(1, 4),
             audit_size: ByteSize(256 << 20),
             jwt: None,
+            oidc: None,
         }
     }
 }
@@ -61,9 +87,12 @@ impl Default for AuthConfig {
 impl AuthConfig {
     pub(super) fn resolve_paths(&mut self, base: &Path) {
         if let Some(jwt) = &mut self.jwt {
-            for file in jwt.keys.iter_mut().chain(&mut jwt.jwks) {
+            for file in jwt.keys.iter_mut().chain(&mut jwt.jwks).chain(&mut jwt.ca) {
                 *file = base.join(&*file);
             }
+        }
+        if let Some(oidc) = &mut self.oidc {
+            oidc.client_secret_file = base.join(&oidc.client_secret_file);
         }
     }
 
@@ -73,6 +102,19 @@ impl AuthConfig {
         }
         if self.audit_size.0 < 4 << 20 {
             return Err("auth.audit_size must be at least 4MiB".into());
+        }
+        let needs_provider =
+            self.oidc.is_some() || self.jwt.as_ref().is_some_and(|jwt| !jwt.has_key_files());
+        let issuer = self.jwt.as_ref().map_or("", |jwt| &jwt.issuer);
+        if needs_provider && !issuer.starts_with("https://") {
+            return Err("auth.jwt.issuer must be the provider's https:// address. Only a node without [auth.oidc] can do with `keys` or `jwks` alone".into());
+        }
+        if let Some(OidcConfig {
+            redirect_url: url, ..
+        }) = &self.oidc
+            && !(url.contains("://") && url.ends_with("/console/oidc-callback"))
+        {
+            return Err("auth.oidc.redirect_url must be like https://mq.example.com:9443/console/oidc-callback".into());
         }
         self.certificate_roles().map(drop)
     }

@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use ferrymq_conversion::text_file::{self, Syntax};
 
 pub use advertise::AdvertiseSection;
-pub use auth::{AuthConfig, JwtConfig};
+pub use auth::{AuthConfig, JwtConfig, OidcConfig};
 pub use cluster::{ClusterConfig, PeerConfig};
 pub use limits::LimitsSection;
 pub use listen::ListenConfig;

@@ -14,10 +14,12 @@ use parking_lot::Mutex;
 use ring::hmac;
 use tokio::sync::OnceCell;
 
+use super::oidc::OidcClient;
 use super::principal::{Credentials, Mechanism, Principal};
+use super::provider::Provider;
 use super::tokens::TokenVerifier;
 use super::verifier_pool::VerifierPool;
-use crate::config::AuthConfig;
+use crate::config::NodeConfig;
 use crate::ids;
 
 /// Cached results; beyond this an arbitrary one is dropped.
@@ -32,6 +34,7 @@ type Cache = BTreeMap<Vec<u8>, Arc<OnceCell<Credentials>>>;
 pub(super) struct Authenticator {
     metadata: Metadata,
     tokens: Option<Arc<TokenVerifier>>,
+    pub(super) oidc: Option<OidcClient>,
     pool: VerifierPool,
     /// Clients send their credentials with every call, so results are cached. The cache is per connection: otherwise a stranger
     /// could test guesses against it without paying for a hash.
@@ -40,18 +43,15 @@ pub(super) struct Authenticator {
 }
 
 impl Authenticator {
-    pub(super) fn new(config: &AuthConfig, metadata: Metadata) -> Result<Self, String> {
+    pub(super) fn new(config: &NodeConfig, metadata: Metadata) -> Result<Self, String> {
         let secret =
             ids::random::<32>().map_err(|_| "the operating system provides no random bytes")?;
+        let (tokens, oidc) = load_tokens(config)?;
         Ok(Self {
             metadata,
-            tokens: config
-                .jwt
-                .clone()
-                .map(TokenVerifier::load)
-                .transpose()?
-                .map(Arc::new),
-            pool: VerifierPool::new(config.password_checks),
+            tokens,
+            oidc,
+            pool: VerifierPool::new(config.auth.password_checks),
             cache: Mutex::default(),
             cache_secret: hmac::Key::new(hmac::HMAC_SHA256, &secret),
         })
@@ -129,6 +129,14 @@ impl Authenticator {
         }
     }
 
+    /// Keeps the keys of a provider current.
+    pub(super) async fn follow_provider(&self) -> ! {
+        match &self.tokens {
+            Some(tokens) => tokens.follow_provider().await,
+            None => std::future::pending::<!>().await,
+        }
+    }
+
     async fn check_password(
         &self,
         encoded: &str,
@@ -155,14 +163,31 @@ impl Authenticator {
     }
 
     async fn check_token(&self, token: &str, from: SocketAddr) -> Result<Credentials, CallError> {
-        let Some(tokens) = self.tokens.clone() else {
+        let Some(tokens) = &self.tokens else {
             return Ok(Credentials::invalid(
                 "",
                 "a token was sent, but [auth.jwt] is not configured",
             ));
         };
+        let generation = tokens.generation();
+        let checked = self.verify_token(tokens, token, from).await?;
+        if matches!(checked, Credentials::Invalid { .. }) {
+            Box::pin(tokens.fetch_for(token)).await;
+            if tokens.generation() != generation {
+                return Box::pin(self.verify_token(tokens, token, from)).await;
+            }
+        }
+        Ok(checked)
+    }
+
+    async fn verify_token(
+        &self,
+        tokens: &Arc<TokenVerifier>,
+        token: &str,
+        from: SocketAddr,
+    ) -> Result<Credentials, CallError> {
         let key = self.cache_key(&format!("token {from} {} {token}", tokens.generation()));
-        let token = token.to_owned();
+        let (tokens, token) = (Arc::clone(tokens), token.to_owned());
         let verify = move || match tokens.verify(&token) {
             Ok(principal) => Credentials::Valid(Arc::new(principal)),
             Err(cause) => Credentials::invalid("", cause),
@@ -179,7 +204,12 @@ impl Authenticator {
                 "the token has expired",
             ));
         }
-        Ok(match self.account(&principal.name) {
+        Ok(self.apply_account(principal))
+    }
+
+    /// Applies the account that has the name of a token's user, if there is one.
+    pub(super) fn apply_account(&self, principal: Arc<Principal>) -> Credentials {
+        match self.account(&principal.name) {
             // An account with a password may be another person's, so it can only lock the token out.
             Some(account) if account.password_hash.is_some() => {
                 let mut lockout = UserAccount::clone(&account);
@@ -189,7 +219,7 @@ impl Authenticator {
             }
             Some(account) => Principal::clone(&principal).with_account(&account),
             None => Credentials::Valid(principal),
-        })
+        }
     }
 
     /// Concurrent calls with the same key share one verification.
@@ -226,6 +256,24 @@ impl Authenticator {
     fn account(&self, user: &str) -> Option<Arc<UserAccount>> {
         self.metadata.users().get(user).cloned()
     }
+}
+
+/// Reads the files of `[auth.jwt]` and `[auth.oidc]`.
+pub(super) fn load_tokens(
+    config: &NodeConfig,
+) -> Result<(Option<Arc<TokenVerifier>>, Option<OidcClient>), String> {
+    let Some(jwt) = config.auth.jwt.clone() else {
+        return Ok((None, None));
+    };
+    let provider = Arc::new(Provider::new(&jwt)?);
+    let tokens = Arc::new(if jwt.has_key_files() {
+        TokenVerifier::load(jwt)?
+    } else {
+        TokenVerifier::of_provider(jwt, Arc::clone(&provider), &config.node.data_dir)
+    });
+    let oidc = config.auth.oidc.clone();
+    let oidc = oidc.map(|oidc| OidcClient::load(oidc, provider, Arc::clone(&tokens)));
+    Ok((Some(tokens), oidc.transpose()?))
 }
 
 fn hash(password: &[u8]) -> Result<String, argon2::password_hash::Error> {

@@ -25,6 +25,7 @@ use tower::{ServiceExt as _, service_fn};
 
 use super::admission::{Denial, apply_rest_rules, check_address};
 use super::certificate_user::CertificateProof;
+use super::oidc::OidcClient;
 use super::operator::failure_delay;
 use super::principal::{Credentials, Mechanism, Principal};
 use super::{Security, guard, refused, subject, users};
@@ -233,6 +234,56 @@ impl Gateway {
             tokio::time::sleep(failure_delay(&self.security)).await;
         }
         signed_in
+    }
+
+    /// Whether `[auth.oidc]` is set.
+    #[must_use]
+    pub fn has_provider(&self) -> bool {
+        self.provider().is_ok()
+    }
+
+    fn provider(&self) -> Result<&OidcClient, String> {
+        let oidc = self.security.authenticator.oidc.as_ref();
+        oidc.ok_or_else(|| "[auth.oidc] is not configured".to_owned())
+    }
+
+    /// The provider's page that begins a sign-in. `state` comes back with the code, and `secret` must be known to the browser alone.
+    ///
+    /// # Errors
+    /// Why the provider cannot be used.
+    pub async fn provider_url(&self, state: &str, secret: &str) -> Result<String, String> {
+        self.provider()?.authorization_url(state, secret).await
+    }
+
+    /// Ends a sign-in at the provider.
+    ///
+    /// # Errors
+    /// The cause, after the failure delay. It can concern only the user who has signed in there, so the caller may see it.
+    pub async fn sign_in_with_code(
+        &self,
+        code: &str,
+        secret: &str,
+        from: SocketAddr,
+    ) -> Result<SignedIn, String> {
+        let oidc = self.provider()?;
+        let credentials = match oidc.redeem(code, secret).await {
+            Ok(user) => match self.security.authenticator.apply_account(Arc::new(user)) {
+                Credentials::Valid(user) if user.roles.is_empty() => {
+                    Credentials::invalid(&user.name, oidc.no_role())
+                }
+                other => other,
+            },
+            Err(cause) => Credentials::invalid("", cause),
+        };
+        let cause = match &credentials {
+            Credentials::Invalid { cause, .. } => cause.clone(),
+            Credentials::Valid(_) | Credentials::Absent => String::new(),
+        };
+        let signed_in = self.accept(credentials, Origin::new(from, Interface::Console));
+        if signed_in.is_err() {
+            tokio::time::sleep(failure_delay(&self.security)).await;
+        }
+        signed_in.map_err(|_| cause)
     }
 
     /// Signs an existing user in without a password. The caller must have established the identity itself.

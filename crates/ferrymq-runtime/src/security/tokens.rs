@@ -1,79 +1,54 @@
-//! JSON Web Tokens: the configured keys, and the user that a token names.
+//! JSON Web Tokens: the current keys, and the user that a token names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use ferrymq_authority::Role;
-use ferrymq_conversion::text_file::{self, Syntax};
+use ferrymq_journal::{Writers, replace_file};
+use jsonwebtoken::Validation;
 use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::jwk::Jwk;
-use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, Header, Validation};
 use parking_lot::Mutex;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tracing::{error, info, warn};
 
 use super::principal::{Mechanism, Principal};
+use super::provider::Provider;
+use super::token_keys::{Key, KeyFiles, parse_files, parse_published, read_files};
 use super::users::check_name;
 use crate::config::JwtConfig;
+use crate::text::shorten;
 
 /// The tolerated difference between the issuer's clock and ours.
 const CLOCK_SKEW_S: u64 = 5;
-const ED25519_KEY_BYTES: usize = 32;
-/// Source: RFC 7518, section 3.3.
-const RSA_BITS_MIN: usize = 2048;
+/// A key that the provider withdraws is accepted for so long.
+const FETCH_INTERVAL: Duration = Duration::from_hours(1);
+/// After a failed fetch, and between fetches for unknown keys.
+const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 
-#[derive(Debug)]
-struct Key {
-    id: Option<String>,
-    /// The only algorithm that the key may be used with, if its JWK names one.
-    algorithm: Option<Algorithm>,
-    key: DecodingKey,
+enum KeySource {
+    /// With their contents at the last reading.
+    Files(Mutex<KeyFiles>),
+    Provider(Published),
 }
 
-impl Key {
-    fn fits(&self, header: &Header) -> bool {
-        self.key.family() == header.alg.family()
-            && self
-                .algorithm
-                .is_none_or(|algorithm| algorithm == header.alg)
-            && (self.id.is_none() || header.kid.is_none() || self.id == header.kid)
-            && self.weakness(Some(header.alg)).is_none()
-    }
-
-    /// Why the key is too short for an algorithm; without one, for every algorithm of its family.
-    ///
-    /// Source: RFC 7518, sections 3.2 and 3.3.
-    fn weakness(&self, algorithm: Option<Algorithm>) -> Option<String> {
-        let family = self.key.family();
-        let (bits, bits_min) = match self.key.kind() {
-            DecodingKeyKind::RsaModulusExponent { n, .. } => (bit_length(n), RSA_BITS_MIN),
-            DecodingKeyKind::SecretOrDer(der) if family == Algorithm::RS256.family() => {
-                (rsa_modulus(der).map_or(0, bit_length), RSA_BITS_MIN)
-            }
-            DecodingKeyKind::SecretOrDer(secret) if family == Algorithm::HS256.family() => {
-                let hash_bits = match algorithm {
-                    Some(Algorithm::HS512) => 512,
-                    Some(Algorithm::HS384) => 384,
-                    _ => 256,
-                };
-                (secret.len() * 8, hash_bits)
-            }
-            DecodingKeyKind::SecretOrDer(_) => return None,
-        };
-        (bits < bits_min).then(|| format!("it has {bits} bits, and needs at least {bits_min}"))
-    }
+struct Published {
+    provider: Arc<Provider>,
+    /// A copy of the last good set, with which the node can start while the provider is down.
+    saved: PathBuf,
+    /// The last good set. Locked during a fetch, so that an older answer cannot replace a newer one.
+    set: tokio::sync::Mutex<Value>,
+    /// When a token last caused a fetch. Locked during it, so that other tokens with the new key wait.
+    last_unknown: tokio::sync::Mutex<Option<Instant>>,
 }
-
-/// The contents of the key files, the key set last, or why one cannot be read.
-type KeyFiles = Result<Vec<Vec<u8>>, String>;
 
 pub(super) struct TokenVerifier {
     config: JwtConfig,
     keys: ArcSwap<Vec<Key>>,
     generation: AtomicU64,
-    last_read: Mutex<KeyFiles>,
+    source: KeySource,
 }
 
 impl std::fmt::Debug for TokenVerifier {
@@ -85,40 +60,132 @@ impl std::fmt::Debug for TokenVerifier {
 }
 
 impl TokenVerifier {
+    /// With the keys in the files that `config` names.
     pub(super) fn load(config: JwtConfig) -> Result<Self, String> {
         let files = read_files(&config);
         let keys = parse_files(&config, &files)?;
         if keys.is_empty() {
             return Err("auth.jwt has no usable signature key: set `keys` to PEM public keys or `jwks` to a JSON Web Key Set file. An RSA key needs 2048 bits, and an oct key 256".into());
         }
-        Ok(Self {
+        Ok(Self::new(config, keys, KeySource::Files(Mutex::new(files))))
+    }
+
+    /// With the keys that the provider publishes. It makes no request yet.
+    pub(super) fn of_provider(config: JwtConfig, provider: Arc<Provider>, data_dir: &Path) -> Self {
+        let saved = data_dir.join("token-keys.json");
+        let bytes = std::fs::read(&saved).unwrap_or_default();
+        let set = serde_json::from_slice::<Value>(&bytes).ok();
+        let set = set.filter(|set| set["issuer"] == config.issuer);
+        let set = set.unwrap_or_default();
+        let keys = parse_published(&set).unwrap_or_default();
+        let published = Published {
+            provider,
+            saved,
+            set: set.into(),
+            last_unknown: tokio::sync::Mutex::default(),
+        };
+        Self::new(config, keys, KeySource::Provider(published))
+    }
+
+    fn new(config: JwtConfig, keys: Vec<Key>, source: KeySource) -> Self {
+        Self {
             config,
             keys: ArcSwap::from_pointee(keys),
             generation: AtomicU64::new(0),
-            last_read: Mutex::new(files),
-        })
+            source,
+        }
+    }
+
+    fn adopt(&self, keys: Vec<Key>) {
+        let count = keys.len();
+        self.keys.store(Arc::new(keys));
+        self.generation.fetch_add(1, Ordering::Release);
+        info!(id = "FMQ9304I", count, "token keys reloaded");
     }
 
     /// Loads the key files if they have changed. If they are invalid, the previous keys stay in use. Blocks.
     pub(super) fn reload(&self) {
+        let KeySource::Files(last_read) = &self.source else {
+            return;
+        };
         let files = read_files(&self.config);
-        let mut last_read = self.last_read.lock();
+        let mut last_read = last_read.lock();
         if *last_read == files {
             return;
         }
         match parse_files(&self.config, &files) {
-            Ok(keys) => {
-                let count = keys.len();
-                self.keys.store(Arc::new(keys));
-                self.generation.fetch_add(1, Ordering::Release);
-                info!(id = "FMQ9304I", count, "token keys reloaded");
-            }
-            Err(cause) => error!(
-                id = "FMQ9305E",
-                "{cause}; the previous token keys stay in use"
-            ),
+            Ok(keys) => self.adopt(keys),
+            Err(cause) => report_stale(&cause),
         }
         *last_read = files;
+    }
+
+    /// Fetches the provider's keys at intervals.
+    pub(super) async fn follow_provider(&self) -> ! {
+        loop {
+            let pause = self
+                .fetch()
+                .await
+                .map_or(RETRY_INTERVAL, |()| FETCH_INTERVAL);
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Fetches the provider's keys if the token names another, at most once in [`RETRY_INTERVAL`].
+    pub(super) async fn fetch_for(&self, token: &str) {
+        if let KeySource::Provider(published) = &self.source
+            && self.lacks_key_for(token)
+            && let mut last = published.last_unknown.lock().await
+            && last.is_none_or(|at| at.elapsed() >= RETRY_INTERVAL)
+        {
+            *last = Some(Instant::now());
+            // A failure is logged, and the token is then refused for its key.
+            drop(self.fetch().await);
+        }
+    }
+
+    /// Fetches the provider's keys, unless they come from files. If that fails, the previous keys stay in use.
+    pub(super) async fn fetch(&self) -> Result<(), String> {
+        let KeySource::Provider(published) = &self.source else {
+            return Ok(());
+        };
+        let fetched = self.fetch_from(published).await;
+        fetched.inspect_err(|cause| report_stale(&format!("cannot fetch the token keys: {cause}")))
+    }
+
+    async fn fetch_from(&self, published: &Published) -> Result<(), String> {
+        let mut last = published.set.lock().await;
+        let url = published.provider.discover().await?.jwks_uri;
+        let fetched = published.provider.get(&url).await?;
+        let set = json!({"issuer": self.config.issuer, "keys": fetched["keys"]});
+        if set == *last {
+            return Ok(());
+        }
+        self.adopt(parse_published(&set).map_err(|cause| format!("{url}: {cause}"))?);
+        let (path, text) = (published.saved.clone(), set.to_string());
+        *last = set;
+        let save = move || {
+            let write = |file: &mut dyn std::io::Write| file.write_all(text.as_bytes());
+            if let Err(error) = replace_file(&path, Writers::Many, None, write) {
+                warn!(
+                    id = "FMQ9307W",
+                    "cannot save the token keys in {}: {error}",
+                    path.display()
+                );
+            }
+        };
+        let saved = tokio::task::spawn_blocking(save).await;
+        saved.map_err(|error| error.to_string())
+    }
+
+    /// Whether the token is a JWT that fits none of the keys.
+    pub(super) fn lacks_key_for(&self, token: &str) -> bool {
+        jsonwebtoken::decode_header(token)
+            .is_ok_and(|header| !self.keys.load().iter().any(|key| key.fits(&header)))
+    }
+
+    pub(super) fn roles_claim(&self) -> Option<&str> {
+        self.config.roles_claim.as_deref()
     }
 
     /// Changes whenever the keys do.
@@ -128,34 +195,43 @@ impl TokenVerifier {
 
     /// The user that a token names, or why the token is invalid.
     pub(super) fn verify(&self, token: &str) -> Result<Principal, String> {
+        self.principal(&self.claims(token, &self.config.audience)?)
+    }
+
+    /// The claims of a token for `audience`, or why the token is invalid.
+    pub(super) fn claims(&self, token: &str, audience: &str) -> Result<Value, String> {
         let header = jsonwebtoken::decode_header(token)
             .map_err(|_| "the token is not a JWT with a supported signature algorithm; for an Ed25519 key, alg must be EdDSA")?;
         let mut validation = Validation::new(header.alg);
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.set_issuer(&[&self.config.issuer]);
-        validation.set_audience(&[&self.config.audience]);
+        validation.set_audience(&[audience]);
         validation.validate_nbf = true;
         validation.leeway = CLOCK_SKEW_S;
         for key in self.keys.load().iter().filter(|key| key.fits(&header)) {
             let error = match jsonwebtoken::decode::<Value>(token, &key.key, &validation) {
-                Ok(decoded) => return self.principal(&decoded.claims),
+                Ok(decoded) => return Ok(decoded.claims),
                 Err(error) => error,
             };
             return Err(match error.kind() {
                 ErrorKind::ExpiredSignature => "the token has expired".to_owned(),
                 ErrorKind::ImmatureSignature => "the token is not valid yet".to_owned(),
                 ErrorKind::InvalidIssuer => "the token's iss is not auth.jwt.issuer".to_owned(),
-                ErrorKind::InvalidAudience => "the token's aud lacks auth.jwt.audience".to_owned(),
+                ErrorKind::InvalidAudience => format!("the token's aud lacks {audience}"),
                 ErrorKind::MissingRequiredClaim(claim) | ErrorKind::InvalidClaimFormat(claim) => {
                     format!("the token has no valid {claim} claim")
                 }
                 _ => continue,
             });
         }
-        Err("no configured key verifies the token's signature".to_owned())
+        let kid = header
+            .kid
+            .map(|kid| format!(" (kid {:?})", shorten(&kid, 100)));
+        let kid = kid.unwrap_or_default();
+        Err(format!("no known key verifies the token's signature{kid}"))
     }
 
-    fn principal(&self, claims: &Value) -> Result<Principal, String> {
+    pub(super) fn principal(&self, claims: &Value) -> Result<Principal, String> {
         let user_claim = self.config.user_claim.as_deref().unwrap_or("sub");
         let name = claim(claims, user_claim)
             .and_then(Value::as_str)
@@ -169,7 +245,7 @@ impl TokenVerifier {
         };
         let expires = claims["exp"]
             .as_f64()
-            .and_then(|at| std::time::Duration::try_from_secs_f64(at).ok());
+            .and_then(|at| Duration::try_from_secs_f64(at).ok());
         Ok(Principal {
             groups: list(&self.config.groups_claim)
                 .into_iter()
@@ -198,131 +274,9 @@ fn claim<'a>(claims: &'a Value, name: &str) -> Option<&'a Value> {
     }
 }
 
-fn in_file(path: &Path, cause: impl std::fmt::Display) -> String {
-    format!("auth.jwt: {}: {cause}", path.display())
-}
-
-fn read_files(config: &JwtConfig) -> KeyFiles {
-    let paths = config.keys.iter().chain(&config.jwks);
-    paths
-        .map(|path| std::fs::read(path).map_err(|cause| in_file(path, cause)))
-        .collect()
-}
-
-fn parse_files(config: &JwtConfig, files: &KeyFiles) -> Result<Vec<Key>, String> {
-    let mut keys = Vec::new();
-    for (path, bytes) in config.keys.iter().chain(&config.jwks).zip(files.as_ref()?) {
-        let text = text_file::decode(bytes, Syntax::Json).map_err(|cause| in_file(path, cause))?;
-        let parsed = if config.jwks.as_ref() == Some(path) {
-            parse_key_set(&text)
-        } else {
-            parse_pem(&text).map(|key| vec![key])
-        };
-        for key in parsed.map_err(|cause| in_file(path, cause))? {
-            match key.weakness(key.algorithm) {
-                Some(why) => skip(key.id.as_deref(), &in_file(path, why)),
-                None => keys.push(key),
-            }
-        }
-    }
-    Ok(keys)
-}
-
-fn parse_pem(text: &str) -> Result<Key, String> {
-    if text.contains("PRIVATE KEY-----") {
-        return Err(
-            "this is a private key; extract the public key with `openssl pkey -pubout`".to_owned(),
-        );
-    }
-    if text.matches("-----BEGIN ").count() > 1 {
-        return Err("the file has several PEM sections; give each key its own file".to_owned());
-    }
-    let pem = text.as_bytes();
-    let key = DecodingKey::from_rsa_pem(pem)
-        .or_else(|_| DecodingKey::from_ec_pem(pem))
-        .or_else(|_| DecodingKey::from_ed_pem(pem));
-    let key = key
-        .ok()
-        .filter(is_usable)
-        .ok_or("expected an RSA, EC or Ed25519 public key in PEM")?;
-    Ok(Key {
-        id: None,
-        algorithm: None,
-        key,
-    })
-}
-
-/// Skips encryption keys and unknown algorithms, which identity providers publish in the same set (RFC 7517, section 5).
-fn parse_key_set(text: &str) -> Result<Vec<Key>, String> {
-    let set: Value =
-        serde_json::from_str(text).map_err(|cause| format!("invalid JSON: {cause}"))?;
-    let members = set["keys"]
-        .as_array()
-        .ok_or("expected a JSON Web Key Set: an object with a \"keys\" array")?;
-    let signing = members
-        .iter()
-        .filter(|member| member.get("use").is_none_or(|purpose| purpose == "sig"));
-    let keys = signing.filter_map(|member| {
-        let verifies = member.get("key_ops").is_none_or(|operations| {
-            let operations = operations.as_array();
-            operations.is_some_and(|all| all.iter().any(|operation| operation == "verify"))
-        });
-        let key = if verifies {
-            parse_jwk(member).ok_or("auth.jwt.jwks: it is malformed or unsupported")
-        } else {
-            Err("auth.jwt.jwks: its key_ops lacks \"verify\"")
-        };
-        key.inspect_err(|why| skip(member["kid"].as_str(), why))
-            .ok()
-    });
-    Ok(keys.collect())
-}
-
-fn skip(kid: Option<&str>, why: &str) {
-    warn!(id = "FMQ9306W", kid, "a token key is ignored: {why}");
-}
-
-/// The first integer of a PKCS #1 `RSAPublicKey` in DER.
-fn rsa_modulus(der: &[u8]) -> Option<&[u8]> {
-    fn contents(element: &[u8]) -> Option<&[u8]> {
-        let (&first, rest) = element.get(1..)?.split_first()?;
-        let Some(count) = first.checked_sub(0x80) else {
-            return rest.get(..first.into());
-        };
-        let (digits, rest) = rest.split_at_checked(count.into())?;
-        let length = digits.iter().try_fold(0_usize, |length, &digit| {
-            length.checked_mul(256)?.checked_add(digit.into())
-        });
-        rest.get(..length?)
-    }
-    contents(contents(der)?)
-}
-
-/// The significant bits of a big-endian number.
-fn bit_length(number: &[u8]) -> usize {
-    let bits = number
-        .iter()
-        .flat_map(|byte| (0..8).rev().map(move |bit| (byte >> bit) & 1));
-    bits.skip_while(|bit| *bit == 0).count()
-}
-
-fn parse_jwk(member: &Value) -> Option<Key> {
-    let jwk: Jwk = serde_json::from_value(member.clone()).ok()?;
-    Some(Key {
-        id: member["kid"].as_str().map(str::to_owned),
-        algorithm: member["alg"]
-            .as_str()
-            .map(str::parse::<Algorithm>)
-            .transpose()
-            .ok()?,
-        key: DecodingKey::from_jwk(&jwk).ok().filter(is_usable)?,
-    })
-}
-
-/// The library accepts an Edwards key of any length, but verifies Ed25519 only.
-fn is_usable(key: &DecodingKey) -> bool {
-    key.family() != Algorithm::EdDSA.family()
-        || key
-            .try_get_as_bytes()
-            .is_ok_and(|bytes| bytes.len() == ED25519_KEY_BYTES)
+fn report_stale(cause: &str) {
+    error!(
+        id = "FMQ9305E",
+        "{cause}; the previous token keys stay in use"
+    );
 }

@@ -151,6 +151,8 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         })
         .route_layer(from_fn_with_state(Arc::clone(app), middleware::serve))
         .route("/console/sign-in", get(sign_in::show).post(sign_in::submit))
+        .route("/console/oidc", get(sign_in::go_to_provider))
+        .route("/console/oidc-callback", get(sign_in::return_from_provider))
         .route("/console/assets/{name}", get(assets::serve))
         .route("/console", home.clone())
         .route("/", home)

@@ -18,10 +18,14 @@ use crate::app::App;
 use crate::error::{Error, Result};
 use crate::guard;
 use crate::node::{Interface, Principal};
+use crate::secret::{self, Digest};
 use crate::sessions::{SIGN_IN_BYTES_MAX, basic_authorization};
 
 /// Parts of paths that are no pages. A dot or percent sign could also lead out of the console.
 const DOWNLOADS: [&str; 5] = ["export", "download", "events", ".", "%"];
+
+/// A longer address, encoded, might not fit into a cookie.
+const NEXT_BYTES_MAX: usize = 1024;
 
 pub(super) async fn show(
     State(app): State<Arc<App>>,
@@ -31,8 +35,18 @@ pub(super) async fn show(
 ) -> Response {
     let params = Params::parse(query.unwrap_or_default().as_bytes());
     let Some(token) = params.get("token") else {
-        return resume(&app, &params, &headers)
-            .unwrap_or_else(|| form(&app, &peer, &params, None).into_response());
+        if let Some(response) = resume(&app, &params, &headers) {
+            return response;
+        }
+        // An authenticating proxy adds its user's token to each request.
+        let Some(bearer) = guard::header(&headers, "authorization").filter(|it| is_bearer(it))
+        else {
+            return form(&app, &peer, &params, None).into_response();
+        };
+        let user = app.node.sign_in(bearer, peer.address, Interface::Console);
+        let user = user.await.map_err(Error::sign_in_failed);
+        let params = Params::default().with("next", linked_page(&params));
+        return finish(&app, &peer, &params, user);
     };
     let user = match app.sessions.user_of_link(token) {
         Some(user) => app
@@ -46,6 +60,70 @@ pub(super) async fn show(
         )),
     };
     finish(&app, &peer, &params, user)
+}
+
+fn is_bearer(authorization: &str) -> bool {
+    let scheme = authorization.split(' ').next().unwrap_or_default();
+    scheme.eq_ignore_ascii_case("Bearer")
+}
+
+/// Begins a sign-in by OpenID Connect.
+pub(super) async fn go_to_provider(
+    State(app): State<Arc<App>>,
+    Extension(peer): Extension<PeerInfo>,
+    RawQuery(query): RawQuery,
+) -> Result<Response> {
+    let params = Params::parse(query.unwrap_or_default().as_bytes());
+    let (state, secret) = (secret::token()?, secret::token()?);
+    Ok(match app.node.provider_url(&state, &secret).await {
+        Ok(url) => {
+            let next = Some(linked_page(&params)).filter(|page| page.len() <= NEXT_BYTES_MAX);
+            let attempt = form_urlencoded::Serializer::new(String::new())
+                .extend_pairs([("state", &state), ("secret", &secret)])
+                .extend_pairs(next.map(|page| ("next", page)))
+                .finish();
+            (app.sessions.begin_attempt(&attempt), Redirect::to(&url)).into_response()
+        }
+        Err(cause) => {
+            let text = format!(
+                "the identity provider cannot be used: {cause}. Try again later, or sign in with a password."
+            );
+            let error = Error::new(StatusCode::BAD_GATEWAY, text);
+            finish(&app, &peer, &params, Err(error))
+        }
+    })
+}
+
+/// Ends a sign-in by OpenID Connect.
+pub(super) async fn return_from_provider(
+    State(app): State<Arc<App>>,
+    Extension(peer): Extension<PeerInfo>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let answer = Params::parse(query.unwrap_or_default().as_bytes());
+    let attempt = Params::parse(app.sessions.attempt(&headers).unwrap_or_default());
+    let state = attempt.get("state").map(Digest::of);
+    let user = if state != Some(Digest::of(answer.text("state"))) {
+        Err("it took over ten minutes, or began in another tab or at another address than auth.oidc.redirect_url. Try again from this page".to_owned())
+    } else if let Some(code) = answer.get("code") {
+        let secret = attempt.text("secret");
+        app.node.sign_in_with_code(code, secret, peer.address).await
+    } else {
+        let [error, text] = ["error", "error_description"].map(|name| answer.text(name));
+        Err(format!("the provider answered {error:.100} ({text:.500})"))
+    };
+    let failed = |cause| {
+        Error::new(
+            StatusCode::UNAUTHORIZED,
+            format!("single sign-on failed: {cause}."),
+        )
+    };
+    let user = user.map_err(failed);
+    match user.and_then(|user| app.sessions.create(user, Interface::Console)) {
+        Ok(cookie) => (cookie, ask_again(&attempt)).into_response(),
+        Err(error) => finish(&app, &peer, &attempt, Err(error)),
+    }
 }
 
 pub(super) async fn submit(
@@ -86,23 +164,27 @@ pub(super) async fn sign_out(visit: Visit, headers: HeaderMap) -> impl IntoRespo
 fn resume(app: &App, params: &Params, headers: &HeaderMap) -> Option<Response> {
     if params.has("resume") {
         app.sessions.find(headers, Interface::Console)?;
-        // Another site may lead the user to a page, but not start a download.
-        let page = next_page(params).split('?').next().unwrap_or_default();
-        let is_page = !DOWNLOADS.iter().any(|word| page.contains(word));
-        let next = if is_page {
-            next_page(params)
-        } else {
-            "/console/"
-        };
-        return Some(Redirect::to(next).into_response());
+        return Some(Redirect::to(linked_page(params)).into_response());
     }
-    if !guard::is_cross_site(headers) {
-        return None;
-    }
+    guard::is_cross_site(headers).then(|| ask_again(params))
+}
+
+/// A page of this origin that at once requests the next page, with the cookie.
+fn ask_again(params: &Params) -> Response {
     let again = params.only(&["next"]).with("resume", "yes").url("sign-in");
     let page = Page::new("Opening the console", ui::button(&again, "Continue"));
     let refresh = format!("0; url={}", again.trim_start_matches("/console/"));
-    Some(([(REFRESH, refresh)], page.render_bare()).into_response())
+    ([(REFRESH, refresh)], page.render_bare()).into_response()
+}
+
+/// The next page where the user need not have done anything: another site may lead to a page, but not start a download.
+fn linked_page(params: &Params) -> &str {
+    let page = next_page(params).split('?').next().unwrap_or_default();
+    if DOWNLOADS.iter().any(|word| page.contains(word)) {
+        "/console/"
+    } else {
+        next_page(params)
+    }
 }
 
 /// Only a page of this console, so that a crafted link cannot send the user elsewhere.
@@ -152,12 +234,18 @@ fn form(app: &App, peer: &PeerInfo, params: &Params, error: Option<&Error>) -> H
             ui::note(certificate.subject.to_string()) + form,
         )
     });
+    // A link, because `form-action 'self'` would stop the redirect that follows a form.
+    let provider = app.node.has_provider().then(|| {
+        let link = ui::button(&params.only(&["next"]).url("oidc"), "Use single sign-on");
+        ui::tag("div", "card sign-in", link)
+    });
     let help = ui::note(
         Html::from("No account? An administrator can create one with ")
             + ui::mono("ferrymq auth user add")
             + ".",
     );
     let body = Html::from(error.map(ui::error_notice))
+        + provider
         + ui::tag("div", "card sign-in", form)
         + certificate
         + help;

@@ -152,6 +152,23 @@ impl Node for LocalNode {
         Ok(self.principal(gateway.sign_in_trusted(user, from, interface)?))
     }
 
+    fn has_provider(&self) -> bool {
+        self.0.gateway.has_provider()
+    }
+
+    async fn provider_url(&self, state: &str, secret: &str) -> Result<String, String> {
+        self.0.gateway.provider_url(state, secret).await
+    }
+
+    async fn sign_in_with_code(
+        &self,
+        code: &str,
+        secret: &str,
+        from: SocketAddr,
+    ) -> Result<Arc<dyn Principal>, String> {
+        Ok(self.principal(self.0.gateway.sign_in_with_code(code, secret, from).await?))
+    }
+
     fn sign_in_with_certificate(
         &self,
         peer: &PeerInfo,
