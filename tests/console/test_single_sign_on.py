@@ -111,7 +111,7 @@ def expect_signed_in(page: Page, user: str) -> None:
 
 
 def expect_refused(page: Page, text: str) -> None:
-    expect(page.get_by_role("alert")).to_contain_text(text)
+    expect(page.get_by_role("main")).to_contain_text(text)
     assert not [it for it in page.context.cookies() if it["name"].startswith("ferrymq_console")]
 
 

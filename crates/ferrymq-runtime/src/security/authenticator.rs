@@ -172,7 +172,10 @@ impl Authenticator {
         let generation = tokens.generation();
         let checked = self.verify_token(tokens, token, from).await?;
         if matches!(checked, Credentials::Invalid { .. }) {
-            Box::pin(tokens.fetch_for(token)).await;
+            if tokens.lacks_key_for(token) {
+                // In a task, so that a caller who gives up does not waste the minute's one fetch.
+                drop(tokio::spawn(Arc::clone(tokens).fetch_for_unknown_key()).await);
+            }
             if tokens.generation() != generation {
                 return Box::pin(self.verify_token(tokens, token, from)).await;
             }
@@ -265,6 +268,9 @@ pub(super) fn load_tokens(
     let Some(jwt) = config.auth.jwt.clone() else {
         return Ok((None, None));
     };
+    if jwt.has_key_files() && config.auth.oidc.is_none() {
+        return Ok((Some(Arc::new(TokenVerifier::load(jwt)?)), None));
+    }
     let provider = Arc::new(Provider::new(&jwt)?);
     let tokens = Arc::new(if jwt.has_key_files() {
         TokenVerifier::load(jwt)?

@@ -40,6 +40,11 @@ impl Provider {
                 .map_err(|error| format!("auth.jwt.ca: {error}"))?,
             None => rustls_native_certs::load_native_certs().certs,
         };
+        if roots.is_empty() {
+            return Err(
+                "this system has no CA certificates; name the provider's CA in auth.jwt.ca".into(),
+            );
+        }
         let roots = roots
             .iter()
             .map(|der| Certificate::from_der(der).to_owned());

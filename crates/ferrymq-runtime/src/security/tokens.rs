@@ -131,10 +131,9 @@ impl TokenVerifier {
         }
     }
 
-    /// Fetches the provider's keys if the token names another, at most once in [`RETRY_INTERVAL`].
-    pub(super) async fn fetch_for(&self, token: &str) {
+    /// Fetches the provider's keys, at most once in [`RETRY_INTERVAL`].
+    pub(super) async fn fetch_for_unknown_key(self: Arc<Self>) {
         if let KeySource::Provider(published) = &self.source
-            && self.lacks_key_for(token)
             && let mut last = published.last_unknown.lock().await
             && last.is_none_or(|at| at.elapsed() >= RETRY_INTERVAL)
         {
