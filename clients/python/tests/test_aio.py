@@ -1,5 +1,6 @@
 """The asyncio interface."""
 
+import annotationlib
 import asyncio
 import inspect
 
@@ -14,10 +15,14 @@ from ferrymq import aio
     "name", ["Connection", "Transaction", "Delivery", "Batch", "Subscription", "Queue", "Requester"]
 )
 def test_both_interfaces_have_the_same_methods_and_arguments(name):
+    def parameters(member):
+        # As text, because each interface has its own classes of the same names.
+        return inspect.signature(member, annotation_format=annotationlib.Format.STRING).parameters
+
     def methods(module):
         members = [*inspect.getmembers(getattr(module, name)), ("connect", module.connect)]
         return {
-            name: inspect.signature(member).parameters if callable(member) else None
+            name: parameters(member) if callable(member) else None
             for name, member in members
             if not name.startswith("_")
         }

@@ -40,9 +40,9 @@ maxdepth(10)
 end
 never read");
     assert_eq!(
-        text,
+        text.replace(env!("CARGO_PKG_VERSION"), "VERSION"),
         "\
-FerryMQ 0.3.0.
+FerryMQ VERSION.
 Starting MQSC for queue manager QM1.
 
 
