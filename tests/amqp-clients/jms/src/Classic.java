@@ -15,7 +15,7 @@ final class Classic implements Broker {
     private final Object broker;
 
     Classic(Path configuration) throws Exception {
-        String uri = "xbean:" + configuration.toUri() + "?validate=false";
+        String uri = "xbean:" + configuration + "?validate=false";
         broker = JARS.run(() -> JARS.load("org.apache.activemq.broker.BrokerFactory").getMethod("createBroker", String.class, boolean.class).invoke(null, uri, true));
     }
 
