@@ -17,7 +17,7 @@ const OIDC_PROVIDER: &str = "tests/console/provider/package.json";
 const SPRING_BOOT: &str = "clients/spring-boot/pom.xml";
 const WILDFLY: &str = "clients/java/tests/wildfly/pom.xml";
 const PMD: [&str; 2] = [
-    "org.apache.maven.plugins:maven-pmd-plugin:3.29.0:check",
+    "org.apache.maven.plugins:maven-pmd-plugin:3.28.0:check",
     "-Dpmd.printFailingErrors",
 ];
 

@@ -1,15 +1,25 @@
-"""Results that can be awaited, or used directly in `async with` and `async for`."""
+"""Objects that `async with` closes, and results that can be awaited or used directly in it."""
 
-from collections.abc import AsyncIterator, Coroutine, Generator
-from typing import Any, Protocol
-
-from .consumer import Consumer, Delivery
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine, Generator
+from typing import Any, Protocol, Self
 
 
 class _Managed(Protocol):
     async def __aenter__(self) -> object: ...
 
     async def __aexit__(self, kind: Any, error: Any, traceback: Any, /) -> None: ...
+
+
+class Closing(ABC):
+    @abstractmethod
+    async def close(self) -> None: ...
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
 
 
 class Opening[Object: _Managed](Coroutine[Any, Any, Object]):
@@ -37,24 +47,3 @@ class Opening[Object: _Managed](Coroutine[Any, Any, Object]):
 
     async def __aexit__(self, kind: Any, error: Any, traceback: Any) -> None:
         await self._object.__aexit__(kind, error, traceback)
-
-
-class OpeningConsumer[C: Consumer](Opening[C]):
-    def __aiter__(self) -> AsyncIterator[Delivery]:
-        return _OpeningLoop(self._work)
-
-
-class _OpeningLoop:
-    # Not an asynchronous generator, which asyncio would finalize only later.
-
-    def __init__(self, work: Coroutine[Any, Any, Consumer]) -> None:
-        self._work = work
-        self._deliveries: AsyncIterator[Delivery] | None = None
-
-    def __aiter__(self) -> _OpeningLoop:
-        return self
-
-    async def __anext__(self) -> Delivery:
-        if self._deliveries is None:
-            self._deliveries = aiter(await self._work)
-        return await anext(self._deliveries)

@@ -11,10 +11,9 @@ from .._job import Call, closing
 from .._settings import Secret
 from ..errors import MQError
 from ..message import Message
-from ._closing import Closing
 from ._driver import Driver
-from ._opening import Opening, OpeningConsumer
-from .consumer import Consumer, Subscription
+from ._opening import Closing, Opening
+from .consumer import Consumer, OpeningConsumer, Subscription
 from .queue import Queue, Requester
 from .transaction import Operations, Transaction
 

@@ -1,14 +1,15 @@
 """Consumers and subscriptions: asynchronous iterators of messages, each in its own transaction."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Coroutine
+from typing import Any
 
 from .._base import BaseBatch, BaseConsumer, BaseDelivery, BaseLoop
 from .._feed import Feed, Received
 from .._handles import QueueHandle, SubscriptionHandle
 from .._job import Call, closing
 from ..v1 import messaging_pb2 as pb
-from ._closing import Closing
 from ._driver import Driver
+from ._opening import Closing, Opening
 from .transaction import Transaction
 
 
@@ -108,3 +109,24 @@ class Subscription(Consumer):
     async def unsubscribe(self) -> None:
         """Delete the subscription and its waiting publications."""
         await self._link.run(self._unsubscribe(self._subscription))
+
+
+class OpeningConsumer[C: Consumer](Opening[C]):
+    def __aiter__(self) -> AsyncIterator[Delivery]:
+        return _OpeningLoop(self._work)
+
+
+class _OpeningLoop:
+    # Not an asynchronous generator, which asyncio would finalize only later.
+
+    def __init__(self, work: Coroutine[Any, Any, Consumer]) -> None:
+        self._work = work
+        self._deliveries: AsyncIterator[Delivery] | None = None
+
+    def __aiter__(self) -> _OpeningLoop:
+        return self
+
+    async def __anext__(self) -> Delivery:
+        if self._deliveries is None:
+            self._deliveries = aiter(await self._work)
+        return await anext(self._deliveries)

@@ -4,8 +4,8 @@ from .._base import BaseQueue, request_call
 from .._handles import QueueHandle
 from .._job import closing
 from ..message import Message, MessageLike, PropertyValue
-from ._closing import Closing
 from ._driver import Driver
+from ._opening import Closing
 
 
 class Queue(BaseQueue, Closing):

@@ -35,6 +35,7 @@ public class FerryConnectionFactory extends JmsConnectionFactory {
     private transient Ccdt table;
 
     /** Uses the table and the queue manager that the environment names, unless they are set. */
+    @SuppressWarnings("this-escape") // No method of a subclass runs.
     public FerryConnectionFactory() {
         super.setRemoteURI(FerryConnection.TABLE.toString());
     }
