@@ -10,7 +10,7 @@ use crate::api::{State, Step};
 use crate::entry::{Entry, row_of};
 use crate::forwarding::{Place, Progress, way_to};
 use crate::handlers::moves::move_handler;
-use crate::handlers::relocation::{Plan, relocation_handler};
+use crate::handlers::relocation::{Plan, Precedence, relocation_handler};
 use crate::limits::SELECTION_ROWS_MAX;
 use crate::redistribution::transit;
 use crate::requests::{FetchedFor, RowsFor};
@@ -91,7 +91,14 @@ impl ForwardHandler<'_> {
             let place = (self.queues.get(id)?, sequence);
             transit::pack(&mut row.descriptor, place, &entry);
             let (from, to) = ((id, sequence), (&name, &member));
-            relocation_handler!(self).plan_departure(step, from, &row, (&way, true), to, plan);
+            relocation_handler!(self).plan_departure(
+                step,
+                from,
+                &row,
+                (&way, Precedence::InOrder),
+                to,
+                plan,
+            );
             self.forwarding
                 .note_departure(sequence, *plan.arrived.last()?);
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ferrymq_objects::{Action, Command, ObjectKind};
 use ferrymq_types::{
-    ClusterName, FailureRecord, Intervention, MessageDescriptor, Placement, QueueManagerId,
-    Removal, Sent, Timestamp,
+    ClusterName, FailureRecord, Intervention, MessageDescriptor, Placement, Priority,
+    QueueManagerId, Removal, Sent, Timestamp,
 };
 
 use super::cluster::{Bench, text, transmission_queue, word};
@@ -252,6 +252,29 @@ fn a_group_moves_when_it_is_complete_or_abandoned() {
         pass(&mut bench, Duration::from_secs(1));
         moved(&mut bench)
     }));
+}
+
+/// A member takes a group that arrives without its first message for the rest of a partly read one, and sends that on alone.
+#[test]
+fn regression_a_group_with_several_priorities_travels_in_its_order() {
+    let mut bench = bench();
+    offer(&mut bench, "QM2", "U", Readiness::Waiting);
+    for (number, priority, flags) in [
+        (1, 0, MessageDescriptor::FLAG_MSG_IN_GROUP),
+        (2, 9, MessageDescriptor::FLAG_MSG_IN_GROUP),
+        (3, 4, MessageDescriptor::FLAG_LAST_MSG_IN_GROUP),
+    ] {
+        let mut put = put("U", "x");
+        put.priority = Some(Priority::new(priority).unwrap());
+        put.descriptor.group_id = correlation(1);
+        put.descriptor.message_sequence_number = number;
+        put.descriptor.message_flags = flags;
+        bench.w.put(put);
+    }
+    let sent = bench.w.browse(&transmission_queue("QM2"));
+    let sent = sent.iter().map(|it| &it.message.descriptor);
+    let sent = Vec::from_iter(sent.map(|it| (it.message_sequence_number, it.priority.get())));
+    assert_eq!(sent, [(1, 9), (2, 9), (3, 9)]);
 }
 
 /// `U` holds a group of two messages.

@@ -19,7 +19,7 @@ use super::handler;
 use crate::api::{ConsumerFilter, State, Step};
 use crate::entry::{Entry, Key, row_of};
 use crate::handlers::moves::move_handler;
-use crate::handlers::relocation::{Plan, relocation_handler};
+use crate::handlers::relocation::{Plan, Precedence, relocation_handler};
 use crate::limits::MOVE_SCANS_PER_STEP;
 use crate::redistribution::{Choice, Scan, Target, View, Wish, transit};
 
@@ -251,9 +251,14 @@ impl RedistributeHandler<'_> {
                 .note_group_departure(round.queue, member);
         }
         let plan = &mut round.plan;
-        for ((key, _), row) in parcel.iter().zip(&rows) {
+        // A group travels in its own order. Its target would take later messages without the first for a partly read group.
+        let priority = rows.iter().map(|row| row.descriptor.priority).max();
+        let way = (&way, Precedence::Priority(priority.unwrap_or_default()));
+        let mut ordered = Vec::from_iter(parcel.iter().zip(&rows));
+        ordered.sort_by_key(|(_, row)| row.descriptor.message_sequence_number);
+        for ((key, _), row) in ordered {
             let (from, to) = ((round.queue, key.sequence), (&name, &target.queue_manager));
-            relocation_handler!(self).plan_departure(step, from, row, (&way, false), to, plan);
+            relocation_handler!(self).plan_departure(step, from, row, way, to, plan);
             self.redistribution
                 .note_departure(round.queue, key.sequence);
             if let Some(queue) = self.queues.get(round.queue) {

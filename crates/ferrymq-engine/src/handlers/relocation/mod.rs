@@ -38,6 +38,7 @@ use crate::queues::{Failed, Known, Leaving, QueueState};
 use crate::work::BTreeMap;
 
 pub(crate) use expiry::Expiry;
+pub(crate) use redistribution::Precedence;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;
 pub(crate) use reroute::Reroute;

@@ -16,23 +16,34 @@ use crate::redefinitions::{Since, record_destination};
 use crate::redistribution::transit;
 use crate::topics::is_managed;
 
+/// The place of a message on the transmission queue to another member.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Precedence {
+    /// No later message of its queue may pass it, whatever their priorities.
+    InOrder,
+    /// It travels with this priority, and arrives with its own.
+    Priority(Priority),
+}
+
 impl RelocationHandler<'_> {
     /// Plans that a message goes to the transmission queue `way` of another member. `row` has the properties with which it travels.
-    /// With `in_order`, no later message of its queue may pass it, whatever their priorities.
     pub(crate) fn plan_departure(
         &mut self,
         step: &Step<'_>,
         from: (ObjectId, Sequence),
         row: &MessageRow,
-        (way, in_order): (&LocalQueue, bool),
+        (way, precedence): (&LocalQueue, Precedence),
         to: (&QueueName, &QueueManagerName),
         plan: &mut Plan,
     ) {
         let (mut descriptor, header) = self.in_transit(step, from.0, row, to);
-        if in_order {
-            descriptor.priority = Priority::MAX;
-            descriptor.leave_group();
-            descriptor.message_flags = 0;
+        match precedence {
+            Precedence::InOrder => {
+                descriptor.priority = Priority::MAX;
+                descriptor.leave_group();
+                descriptor.message_flags = 0;
+            }
+            Precedence::Priority(priority) => descriptor.priority = priority,
         }
         self.plan_unlogged(from, row, (way, None), (descriptor, header), plan);
         self.queues.watch(self.catalog, from.0, Watched::Left);
