@@ -35,8 +35,17 @@ impl BacklogList {
         self.is_truncated || self.queues.contains_key(&queue) || catalog.is_dynamic(queue)
     }
 
-    /// Whether a review would add this queue.
-    pub(super) fn lacks(&self, catalog: &Catalog, queues: &Queues, queue: ObjectId) -> bool {
+    /// A message has become available, and may leave again before the next review. Returns whether a review would add its queue.
+    pub(super) fn note_available(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        queue: ObjectId,
+    ) -> bool {
+        if let Some(empty_since) = self.queues.get_mut(&queue) {
+            *empty_since = None;
+            return false;
+        }
         !self.covers(catalog, queue)
             && queues
                 .get(queue)

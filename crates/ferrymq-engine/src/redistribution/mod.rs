@@ -317,7 +317,7 @@ impl Redistribution {
         if self.is_member() && woken.queue.get() & ID_BIT != 0 {
             self.aim_dynamic(catalog, queues, woken.queue);
         }
-        if self.is_member() && self.backlogs.lacks(catalog, queues, woken.queue) {
+        if self.is_member() && self.backlogs.note_available(catalog, queues, woken.queue) {
             self.review_soon(now);
         }
         if self.sharing.note_available(bodies, woken, now) {

@@ -283,6 +283,21 @@ fn a_queue_is_listed_until_it_has_been_empty_for_a_while() {
     }
 }
 
+/// Otherwise a get on another member stops waiting for messages that are on their way to it.
+#[test]
+fn regression_a_message_between_two_reviews_keeps_its_queue_listed() {
+    let mut bench = bench();
+    for inquiry in 1..=3 {
+        bench.w.put(put("U", "x"));
+        pass(&mut bench, MOMENT);
+        bench.w.get_text("U");
+        ask(&mut bench, inquiry, 3, 100);
+        assert_eq!(listed(&mut bench).queues.len(), 1, "round {inquiry}");
+        announce(&mut bench, "QM2", |_| {});
+        pass(&mut bench, 2 * INQUIRY_WAIT);
+    }
+}
+
 #[test]
 fn a_member_with_too_many_backlogs_answers_for_every_queue() {
     let mut bench = bench();
