@@ -251,7 +251,7 @@ impl RedistributeHandler<'_> {
                 .note_group_departure(round.queue, member);
         }
         let plan = &mut round.plan;
-        // A group travels in its own order. Its target would take later messages without the first for a partly read group.
+        // Send a group in sequence, at one priority. If its first message arrived late, the receiver would treat the group as partly read.
         let priority = rows.iter().map(|row| row.descriptor.priority).max();
         let way = (&way, Precedence::Priority(priority.unwrap_or_default()));
         let mut ordered = Vec::from_iter(parcel.iter().zip(&rows));
