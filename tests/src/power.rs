@@ -82,6 +82,13 @@ impl PoweredDisk {
     /// Somebody has, or the file system cannot be mounted again.
     pub fn restore(&self) -> io::Result<()> {
         run(Command::new("umount").arg(&self.at))?;
+        // Another test's mount namespace may keep a copy of the mount, and `mount` would then return to that dead file system.
+        let copy = self.image.with_extension("copy");
+        run(Command::new("cp")
+            .arg("--sparse=always")
+            .arg(&self.image)
+            .arg(&copy))?;
+        std::fs::rename(copy, &self.image)?;
         self.mount()
     }
 }
