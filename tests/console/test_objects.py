@@ -382,7 +382,7 @@ def test_the_search_finds_channels_and_security_records(console):
     for text, page in [
         ("app.amqp", "channels/definition"),
         ("admin.svrconn", "security/channel-rule"),
-        ("ferrymq-mca", "security/authority"),
+        ("applications", "security/authority"),
     ]:
         assert f"/console/{page}?qmgr=" in console.get(f"/console/search?search={text}").text
 

@@ -1,5 +1,5 @@
-//! Where a put arrives on other members of a uniform cluster. Their automatic channels have no user to check, so the member
-//! that accepts the put checks for them.
+//! Where a put arrives on other members of a uniform cluster. The member that accepts the put checks it for them too, so
+//! that the application is refused as on one queue manager.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The aliases, remote queues and defined subscriptions that lead to a name. Authority for one of them covers its target.
+//! The aliases, remote queues and defined subscriptions that lead to a name. Authority for one of them covers its target,
+//! unless it comes from a pattern that matches the target too.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -13,16 +14,16 @@ use crate::rights::{ObjectName, opened};
 use crate::routes::{Addressed, is_checked_there, topic_objects};
 
 /// How many definitions in a row count, such as an alias and a remote queue on each of two members.
-const STEPS_MAX: u32 = 4;
+const STEPS_MAX: usize = 4;
 
-/// Whether a user has an authority for any of some objects.
-type May<'a> = dyn Fn(&QueueManager, &[ObjectName], Authority) -> bool + 'a;
+/// Whether a user has an authority for any of some objects, by a profile that matches none of the queues to which they lead.
+type May<'a> = dyn Fn(&QueueManager, &[ObjectName], Authority, &[&QueueName]) -> bool + 'a;
 
-/// Those of a queue manager and of the other members of its uniform cluster.
+/// Those of all queue managers of a cluster, as one of them sees them.
 #[derive(Debug)]
 pub struct IndirectRoutes {
     own: Arc<QueueManager>,
-    members: Vec<Arc<QueueManager>>,
+    others: Vec<Arc<QueueManager>>,
     /// Built on first use, because few checks get this far.
     by_target: OnceLock<BTreeMap<QueueName, Vec<Route>>>,
 }
@@ -48,7 +49,7 @@ impl IndirectRoutes {
     pub const fn new(own: Arc<QueueManager>) -> Self {
         Self {
             own,
-            members: Vec::new(),
+            others: Vec::new(),
             by_target: OnceLock::new(),
         }
     }
@@ -58,46 +59,60 @@ impl IndirectRoutes {
         (self.own, self.by_target) = (own, OnceLock::new());
     }
 
-    /// Replaces those of the other members.
-    pub fn set_members(&mut self, members: Vec<Arc<QueueManager>>) {
-        (self.members, self.by_target) = (members, OnceLock::new());
+    /// Replaces those of the other queue managers.
+    pub fn set_others(&mut self, others: Vec<Arc<QueueManager>>) {
+        (self.others, self.by_target) = (others, OnceLock::new());
+    }
+
+    /// The definitions of the other queue manager of this cluster that a name means.
+    #[must_use]
+    pub fn other(&self, name: Option<&QueueManagerName>) -> Option<&QueueManager> {
+        let real = self.own.real_name(Some(name?));
+        let mut others = self.others.iter().map(|it| &**it);
+        others.find(|it| it.attributes.name == *real)
     }
 
     /// Whether the user `may` use a route that leads to `name`.
     pub(crate) fn any_open(&self, name: Addressed<'_>, may: &May<'_>) -> bool {
-        self.any_open_within(name, may, STEPS_MAX)
+        self.any_open_before(name, &[], may)
     }
 
-    /// Whether `name` leaves the uniform cluster through another member, and the user `may` put to it there.
-    pub(crate) fn is_open_at_gateway(
+    /// Whether `name` is at another queue manager of this cluster, or leaves the uniform cluster through another member, and the
+    /// user `may` put to it there.
+    pub(crate) fn is_open_there(
         &self,
         objects: &QueueManager,
         (queue, queue_manager): Addressed<'_>,
         may: &May<'_>,
     ) -> bool {
         let there = objects.real_name(queue_manager);
+        let is_open =
+            |at: &QueueManager| may(at, &opened(at, queue, Some(there)), Authority::Put, &[]);
         let is_gateway = |member: &QueueManager| {
             let resolution = member.resolve_for_output(queue, Some(there));
             resolution.is_ok_and(|it| matches!(it.target, Target::Remote { .. }))
         };
-        !self.is_member(there)
-            && queue_manager.is_some_and(|it| !is_checked_there(objects, queue, it))
-            && (self.members.iter().filter(|it| is_gateway(it)))
-                .any(|it| may(it, &opened(it, queue, Some(there)), Authority::Put))
+        self.other(queue_manager).is_some_and(is_open)
+            || !self.is_member(there)
+                && queue_manager.is_some_and(|it| !is_checked_there(objects, queue, it))
+                && (self.others.iter())
+                    .any(|it| self.is_with_us(it) && is_gateway(it) && is_open(it))
     }
 
-    fn any_open_within(&self, name: Addressed<'_>, may: &May<'_>, steps: u32) -> bool {
-        let Some(steps) = steps.checked_sub(1) else {
+    /// `later` are the queues to which `name` leads.
+    fn any_open_before(&self, name: Addressed<'_>, later: &[&QueueName], may: &May<'_>) -> bool {
+        if later.len() >= STEPS_MAX {
             return false;
-        };
+        }
+        let later = [later, &[name.0]].concat();
         let routes = self.by_target.get_or_init(|| self.index()).get(name.0);
         let mut routes = (routes.into_iter().flatten()).filter(|it| self.leads_to(it, name));
         routes.any(|Route { owner, start, .. }| match start {
-            Start::Topics(topics) => may(owner, topics, Authority::Publish),
+            Start::Topics(topics) => may(owner, topics, Authority::Publish, &[]),
             Start::Queue(queue) => {
                 let names = [(AuthorityObject::Queue, queue.to_string())];
-                may(owner, &names, Authority::Put)
-                    || self.any_open_within((queue, Some(&owner.attributes.name)), may, steps)
+                may(owner, &names, Authority::Put, &later)
+                    || self.any_open_before((queue, Some(&owner.attributes.name)), &later, may)
             }
         })
     }
@@ -107,21 +122,27 @@ impl IndirectRoutes {
         let own = &*self.own;
         let sent_to = route.owner.real_name(route.queue_manager.as_ref());
         let (end, wanted) = (own.real_name(Some(sent_to)), own.real_name(queue_manager));
-        let is_one_queue = own.queue(queue).is_some_and(|it| it.base().is_shared())
-            || route.queue_manager.is_none() && own.clusters.queues.contains_key(queue);
-        end == wanted || is_one_queue && self.is_member(end) && self.is_member(wanted)
+        let is_shared = own.queue(queue).is_some_and(|it| it.base().is_shared());
+        end == wanted
+            || is_shared && self.is_member(end) && self.is_member(wanted)
+            || route.queue_manager.is_none() && is_cluster_route(route, own, queue)
     }
 
     /// Whether it is this queue manager, or another of its uniform cluster.
-    pub(crate) fn is_member(&self, name: &QueueManagerName) -> bool {
-        let mut all = self.members.iter().chain([&self.own]);
-        all.any(|it| it.attributes.name == *name)
+    fn is_member(&self, name: &QueueManagerName) -> bool {
+        *name == self.own.attributes.name
+            || (self.others.iter()).any(|it| it.attributes.name == *name && self.is_with_us(it))
+    }
+
+    fn is_with_us(&self, other: &QueueManager) -> bool {
+        let cluster = self.own.attributes.uniform_cluster();
+        cluster.is_some() && other.attributes.uniform_cluster() == cluster
     }
 
     fn index(&self) -> BTreeMap<QueueName, Vec<Route>> {
         let mut by_target = BTreeMap::<_, Vec<_>>::new();
-        for owner in self.members.iter().chain([&self.own]) {
-            let is_own = Arc::ptr_eq(owner, &self.own);
+        for owner in self.others.iter().chain([&self.own]) {
+            let is_copy = !Arc::ptr_eq(owner, &self.own) && self.is_with_us(owner);
             let mut add = |start, (queue, queue_manager): Addressed<'_>| {
                 by_target.entry(queue.clone()).or_default().push(Route {
                     owner: Arc::clone(owner),
@@ -133,7 +154,7 @@ impl IndirectRoutes {
             for queue in owner.queues.values() {
                 // A shared definition is indexed once, unless it leads to one that only this member has.
                 if let Some(target) = target_of(owner, queue)
-                    && (is_own || !queue.base().is_shared() || is_private(target.0))
+                    && (!is_copy || !queue.base().is_shared() || is_private(target.0))
                 {
                     add(Start::Queue(queue.base().name.clone()), target);
                 }
@@ -151,6 +172,13 @@ impl IndirectRoutes {
         }
         by_target
     }
+}
+
+/// Whether a route that names no queue manager can end at an instance of this cluster queue.
+fn is_cluster_route(route: &Route, own: &QueueManager, queue: &QueueName) -> bool {
+    let (owner, clusters) = (&route.owner.attributes.name, &own.clusters);
+    clusters.queues.contains_key(queue)
+        && (clusters.members.iter()).any(|it| it.queue_manager == *owner)
 }
 
 /// Where an alias or a remote queue leads, if it takes puts.

@@ -10,11 +10,11 @@
 )]
 
 mod address;
-mod admitted_topics;
 mod channel_rules;
 mod client_authentication;
 mod crossings;
 mod indirect_routes;
+mod links;
 mod migrate;
 mod parse;
 mod pattern;
@@ -31,7 +31,6 @@ mod tests;
 mod unenforceable;
 
 pub use address::{AddressPattern, AddressPatternError};
-pub use admitted_topics::{admit_topics, clear_admitted_topics, is_topic_admitted};
 pub use channel_rules::{
     Admission, Applicant, Identity, REST_PROFILE, admit, check_rule_texts, check_user,
     describe_rule, warning_rules,
@@ -39,6 +38,7 @@ pub use channel_rules::{
 pub use client_authentication::{PeerCertificateNames, PeerRefusal, check_peer};
 pub use crossings::{Arrival, arrivals};
 pub use indirect_routes::IndirectRoutes;
+pub use links::{is_linked, withheld_by_links};
 pub use migrate::review_records;
 pub use parse::{PATTERN_LENGTH_MAX, PatternError, PatternErrorKind, parse_distinguished_name};
 pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};

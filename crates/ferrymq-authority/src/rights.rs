@@ -11,6 +11,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{QueueManagerName, QueueName, TemporaryName};
 
+use crate::links::{Evaluation, withheld_by_links};
 use crate::profiles::{best, restriction};
 use crate::queue_profiles::QueueForms;
 
@@ -28,6 +29,19 @@ pub struct User {
     pub groups: BTreeSet<String>,
     /// An administrator of the node may do everything.
     pub administrator: bool,
+}
+
+impl User {
+    /// A user who has only the records of this principal or group, and those of [`EVERYBODY`].
+    #[must_use]
+    pub fn of(entity: &Entity) -> Self {
+        let mut user = Self::default();
+        match entity {
+            Entity::Group(name) => user.groups.extend([name.clone()]),
+            Entity::Principal(name) => user.name.clone_from(name),
+        }
+        user
+    }
 }
 
 /// An object by its kind and the name that records are looked up for.
@@ -57,7 +71,7 @@ impl fmt::Display for Grant<'_> {
 }
 
 /// Authorities as `AUTHLIST` shows them; `NONE` for none.
-fn words<'a>(authorities: impl IntoIterator<Item = &'a Authority>) -> String {
+pub(crate) fn words<'a>(authorities: impl IntoIterator<Item = &'a Authority>) -> String {
     let words: Vec<&str> = authorities.into_iter().map(|a| a.type_word()).collect();
     if words.is_empty() {
         "NONE".to_owned()
@@ -87,7 +101,7 @@ pub fn grants<'a>(
     grants_of(queue_manager, entities(user), object, name)
 }
 
-/// The profiles that decide for one user or group, and what they allow together.
+/// The profiles that decide for one user or group, and what they list together. [`rights`] may allow less on a linked queue.
 #[must_use]
 pub fn entity_rights<'a>(
     queue_manager: &'a QueueManager,
@@ -165,28 +179,31 @@ pub fn rights(
     object: AuthorityObject,
     name: &str,
 ) -> BTreeSet<Authority> {
-    let grants = grants(queue_manager, user, object, name);
-    let of_entities = grants.chunk_by(|a, b| a.entity == b.entity);
-    let is_reply_queue = is_reply_queue(object, name);
-    let allows = move |grant: &Grant<'_>, authority: Authority| {
+    Evaluation::new(queue_manager, user).rights(&(object, name.to_owned()), &[])
+}
+
+/// What the deciding records of one user or group allow together, before links count.
+pub(crate) fn allowed_by(
+    records: &[Grant<'_>],
+    (object, name): &ObjectName,
+) -> BTreeSet<Authority> {
+    let is_reply_queue = is_reply_queue(*object, name);
+    let allows = |grant: &Grant<'_>, authority: Authority| {
         grant.authorities.contains(&authority)
             && !(is_reply_queue && READING.contains(&authority) && grant.profile.as_str() == "**")
     };
-    of_entities
-        .flat_map(|records| {
-            let all = records.iter().flat_map(|g| g.authorities).copied();
-            all.filter(move |authority| records.iter().all(|g| allows(g, *authority)))
-        })
+    let all = records.iter().flat_map(|it| it.authorities).copied();
+    all.filter(|authority| records.iter().all(|it| allows(it, *authority)))
         .collect()
 }
 
-/// Whether a user of unknown groups has an authority for any one of `names`, whichever they are. That needs every group that may
+/// Whether a user of unknown groups `is_allowed` an authority for `names`, whichever they are. That needs every group that may
 /// connect, whoever a generic profile grants it to, and each principal that may connect and `may_be_user`.
 pub(crate) fn is_open_to_all(
     queue_manager: &QueueManager,
-    names: &[ObjectName],
-    authority: Authority,
+    (names, authority): (&[ObjectName], Authority),
     may_be_user: impl Fn(&str) -> bool,
+    is_allowed: impl Fn(&User) -> bool,
 ) -> bool {
     let mut all = BTreeSet::new();
     for (profile, records) in &queue_manager.authorities {
@@ -208,15 +225,8 @@ pub(crate) fn is_open_to_all(
                 .map(|it| it.0),
         );
     }
-    let is_allowed = |entity: &&Entity| {
-        let mut user = User::default();
-        match entity {
-            Entity::Group(name) => user.groups.extend([name.clone()]),
-            Entity::Principal(name) => user.name.clone_from(name),
-        }
-        check(queue_manager, &user, names, &[authority].into()).is_ok()
-    };
-    all.iter().any(|it| matches!(it, Entity::Group(_))) && all.iter().all(is_allowed)
+    all.iter().any(|it| matches!(it, Entity::Group(_)))
+        && all.iter().all(|it| is_allowed(&User::of(it)))
 }
 
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to
@@ -294,10 +304,12 @@ pub fn check(
     };
     let missing = wanted.difference(&has).copied().collect();
     let withheld = withheld_grant(queue_manager, user, &named, &missing);
+    let by_links = withheld_by_links(queue_manager, user, named.0, &named.1);
+    let advice = advice.into_iter().chain(withheld).chain(by_links);
     Err(Refusal {
         user: user.name.clone(),
         missing,
-        records: records.chain(advice).chain(withheld).collect(),
+        records: records.chain(advice).collect(),
         object: named,
     })
 }
@@ -364,7 +376,7 @@ pub fn opened(
     }
     let elsewhere = (AuthorityObject::RemoteQueueManager, named.to_string());
     let resolution = objects.resolve_for_output(queue, Some(named)).ok();
-    // The members of a uniform cluster have the same records, and their automatic channels check none. So `RQMNAME` opens no route to them.
+    // The members of a uniform cluster have the same records, so `RQMNAME` opens no route to them.
     for peer in objects.uniform_peers() {
         let way = &peer.channel.transmission_queue;
         let takes_its_way = match resolution.as_ref().map(|found| &found.target) {

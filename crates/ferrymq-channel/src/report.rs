@@ -2,8 +2,7 @@
 
 use ferrymq_engine::{ObjectName, Put, report_about};
 use ferrymq_types::{
-    ChannelName, DeadLetterHeader, InternalProperty, Message, QueueName, ReasonCode, Timestamp,
-    UnitOfWorkId,
+    ChannelName, DeadLetterHeader, Message, QueueName, ReasonCode, Timestamp, UnitOfWorkId,
 };
 
 use crate::RoutedMessage;
@@ -50,7 +49,6 @@ pub(crate) fn dead_letter(
     let mut put = pass_on(message, name, syncpoint);
     // Its way ends here. Whoever sends it on begins another one.
     put.descriptor.channel_hops = 0;
-    (put.descriptor.properties).take_internal(InternalProperty::NamedDestination);
     // The engine moves the full name into the failure record.
     if let Ok(queue) = QueueName::new(destination_queue) {
         put.descriptor.properties.set_destination(&queue);

@@ -77,17 +77,12 @@ impl Served {
     }
 }
 
-/// Tells a member of a uniform cluster the definitions of the others, whose remote queues may lead to its own.
-fn serve_members(handle: &QueueManagerHandle, definitions: &Definitions) {
-    let cluster_of = |objects: &QueueManager| objects.attributes.uniform_cluster();
-    let cluster = (definitions.queue_managers.get(handle.name())).and_then(|it| cluster_of(it));
-    if cluster.is_some() || cluster_of(&handle.objects()).is_some() {
-        let others = definitions.queue_managers.values().filter(|it| {
-            it.attributes.name != *handle.name() && cluster.is_some() && cluster_of(it) == cluster
-        });
-        let request = request::SetMembers(others.cloned().collect());
-        handle.connect().tell(request);
-    }
+/// Tells a queue manager the definitions of the others, whose aliases, remote queues and subscriptions may lead to its own queues.
+fn serve_others(handle: &QueueManagerHandle, definitions: &Definitions) {
+    let all = definitions.queue_managers.values();
+    let others = all.filter(|it| it.attributes.name != *handle.name());
+    let request = request::SetOthers(others.cloned().collect());
+    handle.connect().tell(request);
 }
 
 /// The running queue managers: single copies, and replicas while they are active.
@@ -243,7 +238,7 @@ impl QueueManagers {
                 return;
             };
             let clusters = now.clusters.clone();
-            serve_members(&local.handle, &applied.definitions);
+            serve_others(&local.handle, &applied.definitions);
             served.insert(name.clone(), now);
             if is_served && Arc::ptr_eq(&current.clusters, &clusters) {
                 continue;

@@ -71,7 +71,6 @@ fn definitions() -> QueueManager {
     let name = orders();
     let queue = Queue::Local(LocalQueue {
         base: QueueBase {
-            redirected: None,
             id: ObjectId::new(1),
             name: name.clone(),
             description: String::new(),
@@ -100,6 +99,7 @@ fn definitions() -> QueueManager {
         kept: ObjectMap::new(),
         authorities: ObjectMap::new(),
         changes: Default::default(),
+        referrers: Default::default(),
         clusters: Default::default(),
         node: 1,
     }

@@ -33,7 +33,6 @@ mod ordered;
 mod packed;
 mod queries;
 mod queues;
-mod redefinitions;
 mod redistribution;
 mod requests;
 mod routes;

@@ -1,7 +1,7 @@
 //! Reads what release 0.2.0 stored, and what release 0.3.0 stored below command version 13. Nothing writes these forms any more.
 
 use bytes::Bytes;
-use ferrymq_types::{ChannelName, Death, Properties, PropertyValue, QueueName, Refusal, Timestamp};
+use ferrymq_types::{ChannelName, Death, Properties, PropertyValue, QueueName, Timestamp};
 
 /// The ordinary property with the backout count and due time of a message that moves between members.
 const TRANSIT_PROPERTY: &str = "mqext.ferrymq.delivery";
@@ -20,15 +20,24 @@ pub(crate) fn remove_transit_state(properties: &mut Properties) {
     }
 }
 
+/// Release 0.3.0 listed in this property the topics for which it had checked a put to another member's topic alias.
+pub(crate) fn remove_admitted_topics(properties: &mut Properties) {
+    const PROPERTY: &str = "mqext.ferrymq.topics";
+    if properties.get(PROPERTY).is_some()
+        && let Ok(own) = properties.with(PROPERTY, None)
+    {
+        *properties = own;
+    }
+}
+
 /// The channel that dead-lettered a message, from the text that operators see.
 pub(crate) fn channel(death: &Death) -> Option<ChannelName> {
     ChannelName::new(death.by.strip_prefix("channel ")?).ok()
 }
 
-/// The receiver that refused a message, and its user, from the texts that operators see.
-pub(crate) fn refusal(death: &Death) -> Option<Refusal> {
-    let user = death.last_consumer.strip_prefix("user ")?;
-    Some(Refusal::new(channel(death)?, user.to_owned()))
+/// The user whom a receiver refused, from the texts that operators see.
+pub(crate) fn refused_user(death: &Death) -> Option<&str> {
+    channel(death).and(death.last_consumer.strip_prefix("user "))
 }
 
 /// A faulted queue stored its alteration time, so that any `ALTER` ended the fault.

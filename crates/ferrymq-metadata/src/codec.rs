@@ -447,6 +447,7 @@ pub(crate) fn load_definition(
                 kept: Default::default(),
                 authorities: Default::default(),
                 changes: Default::default(),
+                referrers: Default::default(),
                 clusters: Default::default(),
                 node: stored.node,
             };

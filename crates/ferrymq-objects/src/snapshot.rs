@@ -2,7 +2,7 @@
 
 use core::str::FromStr;
 
-use ferrymq_types::{AttributeValue, ObjectId, QueueManagerId, Timestamp};
+use ferrymq_types::{AttributeValue, ObjectId, QueueManagerId};
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
 use crate::channel::Channel;
@@ -22,12 +22,6 @@ use crate::table::{Tabled, stored};
 trait Stored: Object {
     /// An object with the stored name and kind. It takes the keys that give the kind out of `attributes`.
     fn blank(attributes: &mut Attributes) -> Result<Self, AttributeError>;
-
-    fn redirection(&self) -> Option<Timestamp> {
-        None
-    }
-
-    fn set_redirection(&mut self, _time: Option<Timestamp>) {}
 }
 
 /// [`Stored::blank`] of a queue or a channel.
@@ -46,14 +40,6 @@ fn blank_of_type<T: Object<Name: FromStr>>(
 impl Stored for Queue {
     fn blank(attributes: &mut Attributes) -> Result<Self, AttributeError> {
         blank_of_type(attributes, stored::QUEUE)
-    }
-
-    fn redirection(&self) -> Option<Timestamp> {
-        self.base().redirected
-    }
-
-    fn set_redirection(&mut self, time: Option<Timestamp>) {
-        self.set_redirected(time);
     }
 }
 
@@ -115,7 +101,6 @@ fn to_attributes<T: Stored>(object: &T) -> Attributes {
         (stored::ALTERED, stored::millis(altered)),
     ]);
     all.put(stored::CREATED, object.created().map(stored::millis));
-    all.put(stored::REDIRECTED, object.redirection().map(stored::millis));
     let name = migrate::stored_name(kind.class(), name.as_ref());
     all.put(name_key(kind.class()), Some(AttributeValue::Text(name)));
     migrate::store_names(Some(kind), &mut all);
@@ -149,7 +134,6 @@ fn from_attributes<T: Stored>(mut attributes: Attributes) -> Result<T, Attribute
             stored::REDIRECTED,
         ],
     )?;
-    object.set_redirection(stored::time(&attributes, stored::REDIRECTED).ok());
     Ok(object)
 }
 

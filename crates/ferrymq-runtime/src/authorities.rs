@@ -20,7 +20,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{
     ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
-    PcfMessage, PcfParameter, QueueName, ReasonCode, TopicString,
+    PcfMessage, PcfParameter, QueueName, ReasonCode,
 };
 use tracing::warn;
 
@@ -108,12 +108,10 @@ impl Asker {
         }
     }
 
-    /// The user as its messages record it, if authority records decide.
-    pub fn putter(&self, objects: &Arc<QueueManager>) -> Option<Putter> {
-        records_decide(objects).then(|| {
-            self.putter
-                .get(objects, || Putter::new(objects, &self.user))
-        })
+    /// The user as its messages record it.
+    pub fn putter(&self, objects: &Arc<QueueManager>) -> Putter {
+        self.putter
+            .get(objects, || Putter::new(objects, &self.user))
     }
 
     pub fn has_role(&self) -> bool {
@@ -143,6 +141,9 @@ impl Asker {
         let records = ferrymq_authority::grants(objects, &self.user, kind, name);
         let sources: Vec<String> = roles
             .chain(records.iter().map(ToString::to_string))
+            .chain(ferrymq_authority::withheld_by_links(
+                objects, &self.user, kind, name,
+            ))
             .collect();
         if sources.is_empty() {
             "no role or record applies".to_owned()
@@ -193,25 +194,13 @@ impl Asker {
         name: &ferrymq_engine::ObjectName,
         wanted: &[Authority],
     ) -> Result<(), Failure> {
-        self.admit_open(handle, name, wanted).map(drop)
-    }
-
-    /// As [`Self::may_open`], and returns the topics on which other members may publish a put to this name.
-    pub fn admit_open(
-        &self,
-        handle: &QueueManagerHandle,
-        name: &ferrymq_engine::ObjectName,
-        wanted: &[Authority],
-    ) -> Result<Vec<TopicString>, Failure> {
         let objects = handle.objects();
         let authorities = handle.authorities();
         let index = || authorities.members_index();
-        if let Some(topics) = self.allowed.find(&objects, name, wanted, index) {
-            return Ok(topics);
+        if self.allowed.contains(&objects, name, wanted, index) {
+            return Ok(());
         }
         let members_index = index();
-        // Before the check, so that an alias that is defined meanwhile is not admitted unchecked.
-        let topics = topics_on_members(handle, name);
         self.may_set_context(handle, wanted)?;
         if !self.is_unrestricted(&objects) {
             let checked = self.check_open(handle, name, wanted);
@@ -229,15 +218,10 @@ impl Asker {
         let queue = || (AuthorityObject::Queue, name.queue.to_string());
         if self.is_unrestricted(&objects) || !authorities.has_made(&objects, &self.user, &queue()) {
             let crosses = !authorities.arrivals(&objects, addressed(name)).is_empty();
-            self.allowed.insert(
-                &objects,
-                name,
-                wanted,
-                crosses.then_some(members_index),
-                &topics,
-            );
+            self.allowed
+                .insert(&objects, name, wanted, crosses.then_some(members_index));
         }
-        Ok(topics)
+        Ok(())
     }
 
     /// Records that an operator, that is, a user with a role, reads the messages of a queue or topic.
@@ -516,23 +500,6 @@ pub(crate) fn check_policies(
     arrivals
         .iter()
         .try_for_each(|it| check_path(it.objects(), it.name()))
-}
-
-/// The topics to which a name leads through the aliases of other members.
-pub fn topics_on_members(
-    handle: &QueueManagerHandle,
-    name: &ferrymq_engine::ObjectName,
-) -> Vec<TopicString> {
-    let arrivals = handle
-        .authorities()
-        .arrivals(&handle.objects(), addressed(name));
-    let mut topics = Vec::from_iter(
-        arrivals
-            .iter()
-            .filter_map(|it| topic_of_alias(it.objects(), it.name())),
-    );
-    topics.dedup();
-    topics
 }
 
 const fn addressed(name: &ferrymq_engine::ObjectName) -> Addressed<'_> {

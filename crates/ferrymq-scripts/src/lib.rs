@@ -15,8 +15,6 @@ mod access_text;
 mod admission;
 mod authentication;
 mod automatic_queues;
-mod detours;
-mod exposure;
 mod failure_rule;
 mod findings;
 mod foreign;
@@ -39,7 +37,6 @@ mod tests;
 
 pub use authentication::{authentication_warning, sets_authentication};
 pub use automatic_queues::exclusive_model_problem;
-pub use exposure::{exposed_by, newly_exposed};
 pub use failure_rule::{
     ALREADY_EXISTS, FailureRule, NOT_FOUND, OTHER_TYPE, Protection, is_interruption,
     is_refused_by_rule, may_expose,
@@ -50,7 +47,7 @@ pub use inherited_access::inherited_access;
 pub use inserts::fill_inserts;
 pub use interim_access::{InterimAccess, gains_reader, needed_purge, opens_anything};
 pub use judgement::{Judgement, Verdict, is_ignorable};
-pub use migrate::lost_access;
+pub use migrate::{lost_access, narrowed_grants};
 pub use missing_restrictions::{lacks_restriction, may_end_at};
 pub use own_address::fill_own_address;
 pub use plan::{Change, LineRemark, Proposal, plan, propose, protecting_records};

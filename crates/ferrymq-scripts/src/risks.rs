@@ -4,7 +4,7 @@ use ferrymq_authority::entity_rights;
 use ferrymq_mqsc::{Definition, Subject, definitions};
 use ferrymq_objects::{
     Authority, AuthorityChecks, AuthorityObject, Channel, Entity, KeptKind, ObjectKind,
-    PUBLICATIONS, QueueManager,
+    PUBLICATIONS, PutAuthority, QueueManager, quote,
 };
 
 /// One warning for each risk, with its remedy.
@@ -24,7 +24,17 @@ pub fn risks(queue_manager: &QueueManager) -> Vec<String> {
             }
         }
     }
-    risks.extend(crate::exposure::exposures(queue_manager));
+    for (name, channel) in &queue_manager.channels {
+        if attributes.authority_checks == AuthorityChecks::Enabled
+            && !channel.is_template()
+            && !ferrymq_objects::is_placeholder(name.as_str())
+            && !channel.base().is_automatic()
+            && (channel.receiving()).is_some_and(|it| it.put_authority == PutAuthority::Default)
+        {
+            let kind = channel.kind().type_word();
+            risks.push(format!("channel {name} checks only its own user, so the sender's applications reach every queue that this user may use: ALTER CHANNEL({}) CHLTYPE({kind}) PUTAUT(PUTTER)", quote(name.as_str())));
+        }
+    }
     risks.extend(ferrymq_authority::review_records(queue_manager));
     risks.extend(crate::short_matches::withheld_grants(queue_manager));
     risks

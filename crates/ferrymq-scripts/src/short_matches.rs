@@ -9,7 +9,6 @@ use ferrymq_objects::{
 use ferrymq_types::QueueName;
 
 use crate::access_text::{access_words, describe};
-use crate::exposure::abridged;
 use crate::routes::leads_to_queue_manager;
 
 /// A record that decides for an object but cannot open it.
@@ -121,4 +120,13 @@ fn names(objects: &QueueManager, others: &BTreeSet<String>, kind: AuthorityObjec
     let defined = queues.map(|it| it.base().name.to_string());
     let others = others.iter().filter(|_| is_queue).cloned();
     Vec::from_iter(BTreeSet::from_iter(defined.chain(others)))
+}
+
+fn abridged(mut warnings: Vec<String>) -> Vec<String> {
+    const SHOWN_MAX: usize = 10;
+    if let more @ 1.. = warnings.len().saturating_sub(SHOWN_MAX) {
+        warnings.truncate(SHOWN_MAX);
+        warnings.push(format!("and {more} more; `ferrymq config check` lists all"));
+    }
+    warnings
 }

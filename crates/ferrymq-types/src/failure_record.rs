@@ -164,14 +164,14 @@ impl UndoState {
     }
 }
 
-/// The receiver that dead-lettered a message. A retry can repeat its authority check.
+/// The receiver that dead-lettered a message. Its user counts for a retry if the message has lost its putter, as in an export.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     /// The receiving channel.
     pub channel: ChannelName,
-    /// The user that it ran as; empty is an administrator.
+    /// The putter; empty is an administrator.
     pub user: String,
-    /// The message is a report that the receiver was allowed to return to its sender, which may need no authority record.
+    /// Only release 0.3.0 sets and reads it.
     pub is_returning_report: bool,
 }
 

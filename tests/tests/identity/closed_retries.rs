@@ -1,4 +1,4 @@
-//! Retries to closed names, where no receiver's authority check can be repeated.
+//! Retries to names that have been closed since the put.
 
 use ferrymq_tests::command_line::{assert_has, text};
 
@@ -48,7 +48,7 @@ fn a_publication_for_a_defined_subscription_is_retried_to_its_closed_destination
     ours.wait_depth(1, DEAD, 1);
     ours.mqsc(1, "ALTER QALIAS(FEED) PUT(ENABLED)");
     ours.admin(&format!("dlq retry {DEAD} --all"));
-    assert_eq!(ours.app("get COPIES"), "hello");
+    assert_eq!(ours.admin("get COPIES"), "hello");
 }
 
 #[test]
@@ -85,8 +85,9 @@ fn regression_a_defined_subscription_opens_its_destination_only_to_its_publisher
 }
 
 #[test]
-fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_not_changed() {
+fn a_retry_from_another_member_reaches_a_queue_only_while_it_is_open() {
     let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    ours.expect_logged(&["AMQ9527W", "AMQ9544W"]);
     ours.start();
     ours.mqsc(2, "DEFINE QLOCAL(CENTRAL) UNIFORM(NO) USAGE(DLQ)");
     ours.mqsc(
@@ -110,21 +111,21 @@ fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_n
         ours.wait_depth(2, "CENTRAL", count);
         if !replacement.is_empty() {
             ours.mqsc(1, &format!("DELETE QLOCAL({queue})\n{replacement}"));
+            ours.mqsc(1, &close(queue));
         }
-        ours.mqsc(1, &close(queue));
     }
     ours.mqsc(1, "ALTER QLOCAL(LATER) UNIFORM(YES)");
     // QM2 has applied the commands above once its own is done.
     ours.mqsc(2, "ALTER QLOCAL(CENTRAL) DESCR('All failures')");
-    assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 2 of 5");
+    assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 5 of 5");
+    ours.wait_depth(1, DEAD, 3);
     for queue in ["KEPT", "LATER"] {
         let got = ours.admin(&format!("get {queue} --wait 60s -m QM1"));
         assert_eq!(got, queue);
     }
 
     // The manual's way for an administrator.
-    ours.mqsc(2, "DEFINE QREMOTE(VIA) UNIFORM(NO) RNAME(OWN) RQMNAME(QM1)");
-    ours.admin("dlq move CENTRAL VIA --origin OWN -m QM2");
+    ours.admin(&format!("dlq move {DEAD} OWN --origin OWN -m QM1"));
     ours.wait_depth(1, "OWN", 1);
 }
 

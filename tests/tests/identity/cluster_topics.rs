@@ -27,10 +27,7 @@ fn regression_publications_take_the_cluster_channels() {
         .1
     };
     assert!(!warnings().contains("publications"));
-    cluster.mqsc(
-        2,
-        "ALTER CHANNEL(TO.QM2) CHLTYPE(CLUSRCVR) MCAUSER('ferrymq-mca')",
-    );
+    cluster.mqsc(2, "ALTER CHANNEL(TO.QM2) CHLTYPE(CLUSRCVR) MCAUSER('mca')");
     assert_has(
         &warnings(),
         "dead-letters the publications of cluster topics",

@@ -30,17 +30,13 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
             let error = cli_error(&nodes, &format!("{command} {app}"));
             assert!(error.contains("2035"), "{command}: {error}");
         }
-        for user in ["app --group Applications", "ferrymq-mca"] {
-            let rights = json(&cli(
-                &nodes,
-                &format!("auth explain {user} {queue} -o json"),
-            ));
-            assert_eq!(
-                rights["authorities"],
-                serde_json::json!(["NONE"]),
-                "{user} {queue}"
-            );
-        }
+        let explain = format!("auth explain app --group Applications {queue} -o json");
+        let rights = json(&cli(&nodes, &explain));
+        assert_eq!(
+            rights["authorities"],
+            serde_json::json!(["NONE"]),
+            "{queue}"
+        );
     }
 
     let error = cli_error(&nodes, &format!("get AMQ.OTHERS {app}"));
@@ -93,7 +89,7 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
 }
 
 #[tokio::test]
-async fn the_operator_is_told_what_stays_open_and_an_application_learns_no_closed_name() {
+async fn a_new_transmission_queue_is_closed_and_an_application_learns_no_closed_name() {
     let nodes = one_node().await;
     cli(&nodes, "init trial --port 0");
     cli(&nodes, "mqsc -f trial/node1/objects.mqsc");
@@ -103,26 +99,13 @@ async fn the_operator_is_told_what_stays_open_and_an_application_learns_no_close
             &format!("{command} --channel APP.SVRCONN --cert app.crt --key app.key"),
         )
     };
-    let warning =
-        "PROFILE('**') gives GROUP('Applications') BROWSE,GET,PUT on the transmission queue BANK";
-    assert_has(
-        &nodes.define(1, "DEFINE QLOCAL(BANK) USAGE(XMITQ)").await,
-        &format!("FMQ8306W: {warning}"),
-    );
-    let (_, report) = check(&nodes.run_line(1, "config check"), 0);
-    assert_has(&report, warning);
-    assert!(!report.contains("no problems"), "{report}");
-    assert_has(&as_app("get bank"), "did you mean BANK?");
-    for (_, remedy) in report
-        .lines()
-        .filter_map(|line| line.split_once("close it with "))
-    {
-        run(&nodes, 1, remedy).await;
-    }
-    assert_has(
-        &check(&nodes.run_line(1, "config check"), 0).1,
-        "no problems",
-    );
+    run(
+        &nodes,
+        1,
+        "DEFINE QLOCAL(BANK) USAGE(XMITQ);DEFINE QLOCAL(PAY)",
+    )
+    .await;
+    assert_has(&as_app("get pay"), "did you mean PAY?");
     assert_has(&as_app("get BANK"), "2035");
 
     run(

@@ -79,6 +79,8 @@ fn regression_another_members_definition_covers_a_redefined_target_only_while_it
         } else {
             let to = format!("RNAME({queue}) RQMNAME(QM1)");
             ours.mqsc(2, &format!("DEFINE QREMOTE(VIA.{queue}) UNIFORM(NO) {to}"));
+            // `**` matches the target too, so it would not count.
+            ours.mqsc(2, &GRANT.replace("OUT", &format!("VIA.{queue}")));
             ours.app(&format!("put VIA.{queue} {queue} --persistent -m QM2"));
         }
         let close = CLOSE.replace("OUT", queue);
@@ -89,8 +91,12 @@ fn regression_another_members_definition_covers_a_redefined_target_only_while_it
         );
     }
     for queue in ["VIA.ALIASED", "VIA.CLOSED"] {
-        ours.mqsc(1, &CLOSE.replace("OUT", queue));
+        ours.mqsc(
+            1,
+            &GRANT.replace("OUT", queue).replace("AUTHADD", "AUTHRMV"),
+        );
     }
+    ours.mqsc(1, &GRANT.replace("OUT", "A"));
     // A queue manager that has just started knows the other's definitions too.
     ours.kill();
     ours.start();
@@ -107,56 +113,6 @@ fn regression_another_members_definition_covers_a_redefined_target_only_while_it
     let retried = ours.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM1"]);
     assert_has(&text(&retried.stdout), "Moved 1 of 4");
     assert_eq!(ours.admin("get VAULT -m QM1"), "MOVED");
-}
-
-#[test]
-fn regression_only_a_change_of_its_route_redefines_an_alias_or_a_remote_queue() {
-    let mut ours = started("ferrymq init ours --uniform", 2);
-    let alias = |name| format!("DEFINE QALIAS({name}) TARGET(VAULT) REPLACE");
-    let remote = |name| format!("DEFINE QREMOTE({name}) RNAME(VAULT) RQMNAME(BANK) REPLACE");
-    let cases = [
-        ("SAME", alias("SAME"), alias("SAME")),
-        (
-            "TEXT",
-            remote("TEXT"),
-            "ALTER QREMOTE(TEXT) DESCR('Changed')".to_owned(),
-        ),
-        (
-            "TARGET",
-            alias("TARGET").replace("VAULT", "ORDERS"),
-            alias("TARGET"),
-        ),
-        (
-            "RNAME",
-            remote("RNAME").replace("VAULT", "ORDERS"),
-            remote("RNAME"),
-        ),
-    ];
-    ours.mqsc(1, "DEFINE QLOCAL(BANK) USAGE(XMITQ)");
-    ours.mqsc(2, "STOP CHANNEL(UC.QM1)");
-    for (queue, before, _) in &cases {
-        let to = format!("RNAME({queue}) RQMNAME(QM1)");
-        ours.mqsc(
-            2,
-            &format!("{before}\nDEFINE QREMOTE(VIA) UNIFORM(NO) {to}"),
-        );
-        ours.app(&format!("put VIA {queue} --persistent -m QM2"));
-        ours.mqsc(2, "DELETE QREMOTE(VIA)");
-    }
-    for (queue, _, after) in &cases {
-        // The second change must not hide the first.
-        ours.mqsc(
-            2,
-            &format!("{}\n{after}\n{after}", CLOSE.replace("OUT", queue)),
-        );
-    }
-    ours.kill();
-    ours.start();
-    ours.mqsc(2, "START CHANNEL(UC.QM1)");
-    ours.wait_depth(1, DEAD, 2);
-    assert_eq!(ours.admin("get VAULT -m QM1"), "SAME");
-    ours.wait_depth(1, "BANK", 1);
-    assert_retry_is_refused(&ours);
 }
 
 #[test]
@@ -278,8 +234,7 @@ async fn regression_a_report_that_returns_over_a_channel_does_not_enter_a_name_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn regression_a_returning_report_is_checked_since_the_put_unless_an_operator_names_its_target()
- {
+async fn regression_a_returning_report_is_checked_unless_an_operator_names_its_target() {
     let ours = started("ferrymq init ours", 2);
     let client = ours.client().await;
     for _ in 0..2 {
@@ -419,6 +374,9 @@ async fn authority_for_a_reply_to_alias_covers_the_reports_of_every_member() {
         "DEFINE QREMOTE(REPLY) UNIFORM(NO) RNAME(VAULT)
          DEFINE QREMOTE(LATER) UNIFORM(NO) RNAME(OUT) RQMNAME(QM1)",
     );
+    for alias in ["REPLY", "LATER"] {
+        ours.mqsc(1, &GRANT.replace("OUT", alias));
+    }
     for reply_to in ["REPLY", "LATER", "LATER"] {
         let mut put = described(put_to("THERE", "report"), |d| {
             d.report = DELIVERY_REPORT;
@@ -427,8 +385,9 @@ async fn authority_for_a_reply_to_alias_covers_the_reports_of_every_member() {
         put.object_queue_manager = "QM2".into();
         ours.client().await.put(put).await.unwrap();
     }
-    let define = "DELETE QREMOTE(REPLY)\nDEFINE QALIAS(OUT) TARGET(VAULT)";
+    let define = "DEFINE QALIAS(OUT) TARGET(VAULT)";
     ours.mqsc(1, &format!("{CLOSE}\n{define}"));
+    ours.mqsc(2, "ALTER QLOCAL(THERE) DESCR('Current')");
     ours.app("get THERE --count 2 --wait 60s -m QM2");
     ours.wait_depth(1, "VAULT", 2);
 
@@ -478,7 +437,7 @@ async fn regression_an_applications_subscription_does_not_follow_its_queue_into_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn regression_a_subscription_without_a_putter_is_checked_and_records_its_owner_on_resume() {
+async fn a_subscription_from_a_time_without_records_has_its_owners_groups() {
     let mut ours = started("ferrymq init ours", 1);
     ours.mqsc(1, "DEFINE QLOCAL(OUT)\nALTER QMGR AUTHREC(DISABLED)");
     let subscribe = async |ours: &Installation, queue: &str| {
@@ -506,7 +465,7 @@ async fn regression_a_subscription_without_a_putter_is_checked_and_records_its_o
     ours.admin("pub news refused --persistent");
     ours.wait_depth(1, DEAD, 1);
 
-    subscribe(&ours, "OUT").await;
+    ours.mqsc(1, GRANT);
     ours.kill();
     ours.start();
     ours.admin("pub news allowed --persistent");
@@ -533,7 +492,6 @@ async fn regression_a_report_for_another_queue_managers_application_does_not_rea
     ours.mqsc(
         2,
         "SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) GROUP('Applications') AUTHADD(NONE)
-         SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)
          SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
          DEFINE QLOCAL(BANK) USAGE(XMITQ)
          DEFINE QLOCAL(OPEN) USAGE(XMITQ)",
@@ -597,4 +555,21 @@ async fn regression_another_member_checks_the_subscriber_of_a_copy() {
     ours.mqsc(2, GRANT);
     ours.admin(&format!("dlq retry {DEAD} --all -m QM2"));
     ours.wait_depth(2, "OUT", 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_durable_subscription_gets_no_copies_while_its_owner_lacks_sub() {
+    let mut ours = started("ferrymq init ours", 1);
+    ours.run_as("app", &["sub", "news", "--durable", "mine", "--wait", "0s"]);
+    let record = "SET AUTHREC PROFILE(SYSTEM.BASE.TOPIC) OBJTYPE(TOPIC) GROUP('Applications')";
+    ours.admin("pub news before --persistent");
+    ours.mqsc(1, &format!("{record} AUTHRMV(SUB)"));
+    ours.admin("pub news revoked --persistent");
+    ours.kill();
+    ours.start();
+    ours.admin("pub news restarted --persistent");
+    ours.mqsc(1, &format!("{record} AUTHADD(SUB)"));
+    ours.admin("pub news after --persistent");
+    let got = ours.app("sub news --durable mine --count 2 --wait 60s");
+    assert_eq!(Vec::from_iter(got.lines()), ["before", "after"]);
 }

@@ -248,8 +248,7 @@ fn regression_a_retry_on_a_uniform_member_reaches_no_name_that_was_closed_since(
         ours.app(&format!("put {name}@QM1 {name} --persistent -m QM2"));
     }
     ours.wait_depth(1, DEAD, 3);
-    let defined = ours.mqsc(1, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
-    assert_has(&defined, "send through OUT to BANK");
+    ours.mqsc(1, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
     ours.mqsc(
         1,
         "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
@@ -314,9 +313,11 @@ async fn regression_replies_reports_and_retries_return_between_two_default_insta
     ours.mqsc(1, "DEFINE QREMOTE(US) RQMNAME(QM1)\nDEFINE QLOCAL(WORK)\nSET AUTHREC PROFILE('*.ID.*') OBJTYPE(RQMNAME) PRINCIPAL('bank') AUTHADD(PUT,SETALL)");
     let script = "DEFINE QREMOTE(OUT) RNAME(FROM.BANK) RQMNAME(US) XMITQ(QM1)
         DEFINE QLOCAL(WORK) DEFPSIST(YES) BOTHRESH(1) BOQNAME(OUT)
-        ALTER CHANNEL(QM1.TO.BANK) CHLTYPE(RCVR) MCAUSER('ferrymq-mca')
-        SET AUTHREC PROFILE(REPLY.QM1) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)
-        SET AUTHREC PROFILE(QM2) OBJTYPE(RQMNAME) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)";
+        ALTER CHANNEL(QM1.TO.BANK) CHLTYPE(RCVR) MCAUSER('mca')
+        SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('mca') AUTHADD(SETALL)
+        SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)
+        SET AUTHREC PROFILE(REPLY.QM1) OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)
+        SET AUTHREC PROFILE(QM2) OBJTYPE(RQMNAME) PRINCIPAL('mca') AUTHADD(PUT,SETALL)";
     bank.mqsc(1, script);
 
     for node in [1, 2] {
@@ -360,7 +361,11 @@ async fn regression_an_exception_report_returns_to_the_sender_and_to_nobody_else
     cluster.start();
     put_undeliverable(&cluster, "QM2", ("ORDERS", "")).await;
     get_report(&cluster, "ORDERS", 2085);
-    cluster.mqsc(2, "DEFINE QLOCAL(QM3) USAGE(XMITQ)");
+    cluster.mqsc(
+        2,
+        "DEFINE QLOCAL(QM3) USAGE(XMITQ)
+         SET AUTHREC PROFILE(QM3) OBJTYPE(RQMNAME) GROUP('Applications') AUTHADD(NONE)",
+    );
     put_undeliverable(&cluster, "QM2", ("ORDERS", "QM3")).await;
     cluster.wait_depth(2, DEAD, 3);
 
@@ -380,8 +385,7 @@ async fn a_retried_report_does_not_follow_an_alias_of_its_sender_to_a_closed_que
     let mut cluster = Installation::create("ferrymq init c", 2);
     cluster.expect_logged(UNDELIVERED);
     cluster.start();
-    let closed =
-        "SET AUTHREC PROFILE(PAYROLL) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)";
+    let closed = "SET AUTHREC PROFILE(PAYROLL) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
     cluster.mqsc(
         2,
         &format!("{closed}\nDEFINE QLOCAL(PAYROLL)\nDELETE QLOCAL(QM1)"),
@@ -394,7 +398,7 @@ async fn a_retried_report_does_not_follow_an_alias_of_its_sender_to_a_closed_que
     cluster.wait_depth(2, DEAD, 2);
     cluster.wait_depth(2, "PAYROLL", 0);
 
-    cluster.mqsc(2, &closed.replace("NONE", "PUT,SETALL"));
+    cluster.mqsc(2, &closed.replace("NONE", "PUT"));
     cluster.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
     cluster.wait_depth(2, "PAYROLL", 1);
 }

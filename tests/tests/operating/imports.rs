@@ -268,7 +268,7 @@ fn regression_a_recreated_sender_sends_only_the_messages_that_follow_its_clear()
         IMPORT() { ferrymq config import --from ibm script; }
         PIPE() { { head -2 script; eventually 'grep AMQ8015I piped' >&2; tail -3 script | paste -sd';'; } | ferrymq mqsc >piped; }
         for name in FILE IMPORT PIPE; do
-            ferrymq mqsc QM2 -e "DEFINE QLOCAL($name); DEFINE CHANNEL($name) CHLTYPE(RCVR) MCAUSER('ferrymq-mca') $tls"
+            ferrymq mqsc QM2 -e "DEFINE QLOCAL($name); DEFINE CHANNEL($name) CHLTYPE(RCVR) $tls"
             ferrymq mqsc -e "DEFINE QLOCAL($name) USAGE(XMITQ) TRIGGER INITQ(SYSTEM.CHANNEL.INITQ); $(sender $port)" \
                 -e "DEFINE QREMOTE(TO.$name) RNAME($name) RQMNAME(QM2) XMITQ($name); STOP CHANNEL($name)"
             ferrymq put TO.$name old

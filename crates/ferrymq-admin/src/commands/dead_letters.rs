@@ -3,19 +3,16 @@
 use ferrymq_engine::{Failure, Reply, Request, request};
 use ferrymq_mqsc::{Answer, dead_letter_problem};
 use ferrymq_objects::{Action, ObjectKind, OperatorMessage};
-use ferrymq_scripts::{exclusive_model_problem, exposed_by};
+use ferrymq_scripts::exclusive_model_problem;
 use ferrymq_types::QueueName;
 
 use super::{Executor, changed_object};
 
 impl Executor<'_> {
-    /// The warnings for queues that an applied action leaves open to applications, and for a backout queue that does not exist.
+    /// The warning for a backout queue that does not exist.
     async fn queue_warnings(&self, action: &Action) -> Vec<OperatorMessage> {
         let objects = self.objects();
-        let exposed = exposed_by(&objects, action).into_iter();
-        let mut warnings: Vec<_> = exposed
-            .map(|text| OperatorMessage::new("FMQ8306W", text))
-            .collect();
+        let mut warnings = Vec::new();
         if let Some((_, name, attributes)) = action.object()
             && let Some(target) = attributes.text("BOQNAME")
             && let Ok(queue) = QueueName::new(target)

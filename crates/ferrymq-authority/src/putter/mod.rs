@@ -1,33 +1,26 @@
-//! The user with whose authority a message was put. The message keeps it, because a retry, a report or another member resolves
-//! a name later, when that may lead somewhere else. `UserIdentifier` cannot serve: it is cut and has no groups.
+//! The user with whose authority a message was put. The message keeps it, because it is checked wherever the message arrives: over a
+//! channel, as a report or a copy, or by a retry. `UserIdentifier` cannot serve: it is cut and has no groups.
 
 mod record;
 
-use ferrymq_objects::{Authority, Entity, Queue, QueueManager, TopicTree};
-use ferrymq_types::{
-    AttributeValue, InternalProperty, MessageDescriptor, MessageType, Properties, QueueManagerName,
-    QueueName, Timestamp, TopicString,
-};
+use ferrymq_objects::{Authority, Entity, QueueManager, TopicTree};
+use ferrymq_types::{AttributeValue, InternalProperty, MessageDescriptor, Properties, QueueName};
 
 use crate::indirect_routes::IndirectRoutes;
-use crate::rights::{ObjectName, User, check, is_open_to_all, opened};
-use crate::routes::{Addressed, PUBLICATIONS, topic_objects, topic_of_alias};
+use crate::links::Evaluation;
+use crate::rights::{ObjectName, User, is_open_to_all, opened};
+use crate::routes::{Addressed, topic_objects, topic_of_alias};
 use record::{BYTES_MAX, Flag, Record, decode, encode, push_name};
 
 const KEY: InternalProperty = InternalProperty::Putter;
 
-/// A group that may put or publish nowhere yet is kept only within this length.
+/// A group that may put, publish or subscribe nowhere yet is kept only within this length.
 const SPARE_BYTES_MAX: usize = 256;
 
 const USER_IDENTIFIER_LENGTH: usize = 12;
 
 /// The key of the stored form, in hexadecimal, among the attributes of an application's subscription.
 const ATTRIBUTE: &str = "ferrymq.user";
-
-/// Whether a name means this queue manager or a member of its uniform cluster.
-fn is_here(objects: &QueueManager, name: &QueueManagerName) -> bool {
-    objects.answers_to(name) || objects.is_uniform_peer(objects.real_name(Some(name)))
-}
 
 /// A user as its messages record it. An invalid one may put nowhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,8 +38,12 @@ impl Putter {
             let (granted, spare): (Vec<_>, Vec<_>) = user.groups.iter().partition(|name| {
                 let group = Entity::Group((*name).clone());
                 let own = objects.authorities.values().filter_map(|it| it.get(&group));
-                own.flatten()
-                    .any(|it| matches!(it, Authority::Put | Authority::Publish))
+                own.flatten().any(|it| {
+                    matches!(
+                        it,
+                        Authority::Put | Authority::Publish | Authority::Subscribe
+                    )
+                })
             });
             for (groups, length_max) in [(granted, BYTES_MAX), (spare, SPARE_BYTES_MAX)] {
                 for group in groups {
@@ -56,6 +53,22 @@ impl Putter {
         }
         let own = Record::new(&names).with(Flag::Administrator, user.administrator);
         Self::from_records(own, None)
+    }
+
+    /// The queue manager itself, which may put everywhere.
+    #[must_use]
+    pub fn queue_manager() -> Self {
+        Self::from_records(Record::default().with(Flag::Administrator, true), None)
+    }
+
+    /// The reverse of [`Self::name`], without the groups.
+    #[must_use]
+    pub fn from_name(name: &str) -> Self {
+        if name.is_empty() {
+            Self::queue_manager()
+        } else {
+            Self::presumed(name)
+        }
     }
 
     /// A user whose groups are unknown. It has the authorities of its own records, and those that every application has.
@@ -71,7 +84,7 @@ impl Putter {
         Self::from_records(own.with(Flag::CutName, is_cut), None)
     }
 
-    /// The recorded putter. A message that was put before command version 13 or without authority records, has none.
+    /// The recorded putter. A message from an earlier release may have none.
     #[must_use]
     pub fn recorded(properties: &Properties) -> Option<Self> {
         properties.internal(KEY).map(|_| Self(properties.clone()))
@@ -96,7 +109,9 @@ impl Putter {
         Self(properties)
     }
 
-    fn stored(&self) -> &[u8] {
+    /// Equal users have equal bytes.
+    #[must_use]
+    pub fn stored(&self) -> &[u8] {
         self.0.internal(KEY).map_or(&[], |it| it)
     }
 
@@ -119,144 +134,36 @@ impl Putter {
         }
     }
 
-    /// Makes this the putter of a message that it has just put.
-    pub fn record_put(
-        &self,
-        objects: &QueueManager,
-        descriptor: &mut MessageDescriptor,
-        now: Timestamp,
-    ) {
+    /// Makes this user, who chose a new destination for a message, its putter. Its reports keep the authority that they have.
+    pub fn record_as_chooser(&self, descriptor: &mut MessageDescriptor) {
         let has_header = descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER;
-        if !has_header && !descriptor.report.wants_any() {
-            return self.record_in(&mut descriptor.properties);
-        }
-        let uses_alias = descriptor.reply_to_queue_manager.is_empty()
-            && QueueName::new(&descriptor.reply_to_queue).is_ok_and(|name| {
-                matches!(objects.queue(&name), Some(Queue::Remote(it)) if it.remote_name.is_some())
-            });
-        let is_local = QueueName::new(&descriptor.reply_to_queue).is_ok_and(|name| {
-            let given = QueueManagerName::new(&descriptor.reply_to_queue_manager).ok();
-            is_here(objects, &objects.resolve_reply_to(&name, given.as_ref()).1)
-        });
-        let own = (self.own().at(now).with(Flag::WroteHeader, has_header))
-            .with(Flag::LocalReports, is_local);
-        Self::from_records(own.with(Flag::IndirectReports, uses_alias), None)
-            .record_in(&mut descriptor.properties);
-    }
-
-    /// As [`Self::record_put`], for a channel whose user needs no authority for reports to other queue managers. Those keep the
-    /// authority of the putter that the message has, and so do those of a message that returns to the queue manager of its put.
-    pub fn record_relay(
-        &self,
-        objects: &QueueManager,
-        descriptor: &mut MessageDescriptor,
-        now: Timestamp,
-    ) {
-        // A queue manager alias may be local now, and lead to a partner later.
-        let leaves = descriptor.report.wants_any()
-            && QueueManagerName::new(&descriptor.reply_to_queue_manager)
-                .is_ok_and(|it| it != objects.attributes.name && !objects.is_uniform_peer(&it));
-        let before = descriptor.report.wants_any().then(|| Self::of(descriptor));
-        self.record_put(objects, descriptor, now);
-        let Some(before) = before.filter(|it| leaves || it.of_reports().has(Flag::CarriedBack))
-        else {
-            return;
-        };
-        let (channel, origin) = (Self::of(descriptor), &descriptor.put_queue_manager);
-        let returns =
-            (origin.as_ref()).is_some_and(|it| it.as_str() == descriptor.reply_to_queue_manager);
-        let of_reports = before.of_reports();
-        let is_carried = returns || of_reports.has(Flag::LocalReports);
-        let of_reports = (of_reports.at(of_reports.time().unwrap_or(descriptor.put_time)))
-            .with(Flag::IndirectReports, true)
-            .with(Flag::WroteHeader, false)
-            .with(Flag::CarriedBack, leaves && is_carried)
-            .with(Flag::ReturningReports, leaves && returns);
-        Self::from_records(channel.own(), Some(of_reports)).record_in(&mut descriptor.properties);
-    }
-
-    /// When the original was put, if this message is a report on its way back to the queue manager of that put.
-    #[must_use]
-    pub fn returns_since(descriptor: &MessageDescriptor) -> Option<Timestamp> {
-        let is_report = descriptor.message_type == MessageType::REPORT;
-        let stored = descriptor.properties.internal(KEY).filter(|_| is_report)?;
-        let (own, _) = decode(stored)?;
-        own.time().filter(|_| own.has(Flag::CarriedBack))
-    }
-
-    /// Whether a message that arrives for the queue manager `destination` is such a report. Its return ends if that is this queue
-    /// manager or a member.
-    pub fn record_return(
-        objects: &QueueManager,
-        destination: &str,
-        descriptor: &mut MessageDescriptor,
-    ) -> bool {
-        if Self::returns_since(descriptor).is_none() {
-            return false;
-        }
-        if QueueManagerName::new(destination.trim_end()).is_ok_and(|it| is_here(objects, &it)) {
-            let putter = Self::of(descriptor);
-            let own = putter.own().with(Flag::CarriedBack, false);
-            Self::from_records(own.with(Flag::ReturningReports, false), None)
-                .record_in(&mut descriptor.properties);
-        }
-        true
-    }
-
-    /// Makes this user, who chose the destination of a publication's copy, its putter. Its reports keep the publisher's authority.
-    pub fn record_as_subscriber(&self, descriptor: &mut MessageDescriptor) {
-        let publisher = Self::of(descriptor);
-        let own = self.own().with(Flag::WroteHeader, publisher.wrote_header());
-        Self::from_records(own, Some(publisher.of_reports())).record_in(&mut descriptor.properties);
-    }
-
-    /// Records that a message is dead-lettered because its putter lacks authority. A grant then allows its retry.
-    pub fn record_refusal(descriptor: &mut MessageDescriptor) {
-        let putter = Self::of(descriptor);
-        if let Some((own, second)) = decode(putter.stored()) {
-            Self::from_records(own.with(Flag::Refused, true), second)
-                .record_in(&mut descriptor.properties);
-        }
-    }
-
-    /// See [`Self::record_refusal`].
-    #[must_use]
-    pub fn was_refused(&self) -> bool {
-        self.own().has(Flag::Refused)
-    }
-
-    /// See [`Self::presumed`].
-    #[must_use]
-    pub fn is_presumed(&self) -> bool {
-        self.own().has(Flag::Presumed)
-    }
-
-    /// Whether the message came with a dead-letter header. Its time and reason are then the putter's claim.
-    #[must_use]
-    pub fn wrote_header(&self) -> bool {
-        self.own().has(Flag::WroteHeader)
+        let (own, before) = (
+            self.own().with(Flag::KeptHeader, has_header),
+            Self::of(descriptor),
+        );
+        Self::from_records(own, Some(before.of_reports())).record_in(&mut descriptor.properties);
     }
 
     /// The user who chose where the reports go.
     #[must_use]
     pub fn for_reports(&self) -> Self {
-        Self::from_records(self.of_reports().with(Flag::Refused, false), None)
+        Self::from_records(self.of_reports(), None)
     }
 
-    /// Whether this user passed a check here for the reply-to queue itself. Otherwise a reply-to alias chose that queue, or
-    /// the check was another queue manager's or is not recorded.
+    /// The earlier putter, if the message had its dead-letter header before this user chose its destination.
     #[must_use]
-    pub fn named_reply_queue(&self) -> bool {
-        !self.own().has(Flag::IndirectReports) && !self.is_presumed()
+    pub fn header_author(&self) -> Option<Self> {
+        self.own().has(Flag::KeptHeader).then(|| self.for_reports())
     }
 
-    /// When it put a message that requests reports. An application can set `PutTime`.
+    /// The user's name, which is empty for an administrator. `None` if it is unknown.
     #[must_use]
-    pub fn put_time(&self) -> Option<Timestamp> {
-        self.own().time()
+    pub fn name(&self) -> Option<String> {
+        let user = self.own().user()?;
+        (user.administrator || !user.name.is_empty()).then_some(user.name)
     }
 
-    /// As an attribute of the subscription whose destination this user chose.
+    /// As an attribute of the subscription that this user owns.
     #[must_use]
     pub fn to_attribute(&self) -> (String, AttributeValue) {
         (
@@ -290,34 +197,57 @@ impl Putter {
         routes: &IndirectRoutes,
         name: Addressed<'_>,
     ) -> bool {
+        let may =
+            |objects: &QueueManager, names: &[ObjectName], authority, later: &[&QueueName]| {
+                self.may(objects, (names, authority), later)
+            };
+        let is_open = may(
+            objects,
+            &opened(objects, name.0, name.1),
+            Authority::Put,
+            &[],
+        ) || routes.is_open_there(objects, name, &may)
+            || routes.any_open(name, &may);
+        is_open
+            && topic_of_alias(objects, name).is_none_or(|topic| {
+                let tree = TopicTree::new(objects);
+                self.may_use_topic(objects, &tree, topic.as_str(), Authority::Publish)
+            })
+    }
+
+    /// Whether the records give this user an authority for a topic now.
+    #[must_use]
+    pub fn may_use_topic(
+        &self,
+        objects: &QueueManager,
+        tree: &TopicTree,
+        topic: &str,
+        authority: Authority,
+    ) -> bool {
+        self.may(objects, (&topic_objects(tree, topic), authority), &[])
+    }
+
+    fn may(
+        &self,
+        objects: &QueueManager,
+        (names, authority): (&[ObjectName], Authority),
+        later: &[&QueueName],
+    ) -> bool {
         let Some((own, user)) = decode(self.stored()).and_then(|(it, _)| Some((it, it.user()?)))
         else {
             return false;
         };
-        let (queue, queue_manager) = name;
-        if own.has(Flag::ReturningReports)
-            && queue.as_str() != PUBLICATIONS
-            && queue_manager
-                .is_some_and(|it| objects.real_name(Some(it)) == it && !routes.is_member(it))
-        {
-            return true;
-        }
-        let is_cut = own.has(Flag::CutName);
-        let may_be_user = |it: &str| self.may_be(it);
-        let may = |objects: &QueueManager, names: &[ObjectName], authority: Authority| {
-            !is_cut && check(objects, &user, names, &[authority].into()).is_ok()
-                || own.has(Flag::Presumed) && is_open_to_all(objects, names, authority, may_be_user)
+        let is_allowed = |user: &User| {
+            let rights = |name| Evaluation::new(objects, user).rights(name, later);
+            user.administrator || names.iter().any(|it| rights(it).contains(&authority))
         };
-        let may_publish = |topic: TopicString| {
-            let names = topic_objects(&TopicTree::new(objects), topic.as_str());
-            may(objects, &names, Authority::Publish)
-        };
-        may(
-            objects,
-            &opened(objects, queue, queue_manager),
-            Authority::Put,
-        ) && topic_of_alias(objects, name).is_none_or(may_publish)
-            || routes.any_open(name, &may)
-            || routes.is_open_at_gateway(objects, name, &may)
+        !own.has(Flag::CutName) && is_allowed(&user)
+            || own.has(Flag::Presumed)
+                && is_open_to_all(
+                    objects,
+                    (names, authority),
+                    |it| self.may_be(it),
+                    is_allowed,
+                )
     }
 }

@@ -1,9 +1,7 @@
 //! The stored form of a putter: one record, or two if another user chose where the reports go.
 //!
-//! A record is two bytes of flags, eight of a time if it has one, and then the user's name and its groups, each after its length
+//! A record is two bytes of flags, and then the user's name and its groups, each after its length
 //! in one byte. Two records follow [`PAIR`] and the length of the first in two bytes.
-
-use ferrymq_types::Timestamp;
 
 use crate::rights::User;
 
@@ -20,27 +18,15 @@ pub(super) enum Flag {
     Presumed = 2,
     /// The name may be the beginning of a longer one.
     CutName = 4,
-    /// The message came with a dead-letter header.
-    WroteHeader = 8,
-    /// The user may never have had authority for the reply-to queue here.
-    IndirectReports = 16,
-    /// The reports return to the queue manager where the message was put, whose receiver checks them unless its name
-    /// has become an alias.
-    ReturningReports = 32,
-    /// The message was dead-lettered because this user lacked authority.
-    Refused = 64,
+    /// The message's dead-letter header is that of the second record's user.
+    KeptHeader = 8,
+    /// Release 0.3.0 put eight bytes of a time before the names. Its flags 16 to 64, 256 and 512 are ignored.
     HasTime = 128,
-    /// The reply-to queue was at this queue manager or a member when the message was put.
-    LocalReports = 256,
-    /// The reports carry this user back to the queue manager of the put.
-    CarriedBack = 512,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Record<'a> {
     flags: u16,
-    /// Of the put, if the message requests reports.
-    time: Option<Timestamp>,
     names: &'a [u8],
 }
 
@@ -65,15 +51,6 @@ impl<'a> Record<'a> {
         self
     }
 
-    pub(super) const fn time(self) -> Option<Timestamp> {
-        self.time
-    }
-
-    pub(super) const fn at(mut self, time: Timestamp) -> Self {
-        self.time = Some(time);
-        self.with(Flag::HasTime, true)
-    }
-
     pub(super) fn user(self) -> Option<User> {
         let (mut names, mut rest) = (Vec::new(), self.names);
         while let Some((&length, after)) = rest.split_first() {
@@ -90,9 +67,7 @@ impl<'a> Record<'a> {
     }
 
     fn to_bytes(self) -> Vec<u8> {
-        let time = self.time.map(|it| it.as_millis().to_be_bytes());
-        let time = time.as_ref().map_or(&[][..], |it| it);
-        [&self.flags.to_be_bytes()[..], time, self.names].concat()
+        [&self.flags.to_be_bytes()[..], self.names].concat()
     }
 
     fn from_bytes(stored: &'a [u8]) -> Option<Self> {
@@ -100,11 +75,9 @@ impl<'a> Record<'a> {
         let mut record = Self::new(names);
         record.flags = u16::from_be_bytes(*flags);
         if record.has(Flag::HasTime) {
-            let (time, names) = names.split_first_chunk()?;
-            record.time = Some(Timestamp::from_millis(u64::from_be_bytes(*time)));
-            record.names = names;
+            record.names = names.get(8..)?;
         }
-        Some(record)
+        Some(record.with(Flag::HasTime, false))
     }
 }
 

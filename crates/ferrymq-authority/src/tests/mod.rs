@@ -5,6 +5,7 @@
 
 mod channel_rules;
 mod client_authentication;
+mod links;
 mod matching;
 mod model;
 mod parsing;

@@ -15,13 +15,13 @@ use ferrymq_types::{
 use crate::{IndirectRoutes, Putter, User, check, opened, records_decide, rights};
 
 /// A queue manager that commands were run on.
-struct Bench {
+pub(super) struct Bench {
     definitions: Definitions,
     commands: u64,
 }
 
 impl Bench {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let mut bench = Self {
             definitions: Definitions::new(),
             commands: 0,
@@ -47,7 +47,7 @@ impl Bench {
     }
 
     /// `SET AUTHREC`, as `QUEUE ORDERS.* PRINCIPAL(app) GET,PUT`.
-    fn record(&mut self, text: &str) {
+    pub(super) fn record(&mut self, text: &str) {
         let mut words = text.split(' ');
         let mut next = || words.next().unwrap();
         let object = AuthorityObject::from_type_word(next()).unwrap();
@@ -64,7 +64,12 @@ impl Bench {
         });
     }
 
-    fn define(&mut self, kind: ObjectKind, name: &str, given: &[(&'static str, AttributeValue)]) {
+    pub(super) fn define(
+        &mut self,
+        kind: ObjectKind,
+        name: &str,
+        given: &[(&'static str, AttributeValue)],
+    ) {
         self.run(Action::Define {
             kind,
             name: name.to_owned(),
@@ -77,13 +82,13 @@ impl Bench {
         });
     }
 
-    fn objects(&self) -> &Arc<QueueManager> {
+    pub(super) fn objects(&self) -> &Arc<QueueManager> {
         self.definitions.queue_managers.values().next().unwrap()
     }
 }
 
 /// A user with groups behind it: `app Applications,Payments`.
-fn user(text: &str) -> User {
+pub(super) fn user(text: &str) -> User {
     let (name, groups) = text.split_once(' ').unwrap_or((text, ""));
     let groups = groups.split(',').filter(|g| !g.is_empty());
     User {
@@ -179,12 +184,12 @@ fn a_copy_has_its_subscribers_authority_and_its_reports_the_publishers() {
     let putter = |name| Putter::new(bench.objects(), &user(name));
     for publisher in [Putter::presumed(""), putter("writer")] {
         let mut descriptor = MessageDescriptor::default();
-        if !publisher.is_presumed() {
+        if publisher != Putter::presumed("") {
             publisher.record_in(&mut descriptor.properties);
         }
         // The second subscriber gets a copy that was published again.
         for (subscriber, may_put) in [("other", false), ("reader", true)] {
-            putter(subscriber).record_as_subscriber(&mut descriptor);
+            putter(subscriber).record_as_chooser(&mut descriptor);
             let of_copy = Putter::of(&descriptor);
             assert_eq!(may_reach(&bench, &of_copy, "MINE"), may_put);
             assert_eq!(of_copy.for_reports(), publisher);

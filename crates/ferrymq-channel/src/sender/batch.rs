@@ -5,8 +5,8 @@ use core::time::Duration;
 use ferrymq_engine::{Reply, Request, Transmission, request};
 use ferrymq_objects::status::microseconds;
 use ferrymq_types::{
-    InternalProperty, Message, MessageDescriptor, MessageType, Persistence, ReasonCode, Timestamp,
-    TransmissionHeader, UnitOfWorkId,
+    Message, MessageDescriptor, Persistence, ReasonCode, Timestamp, TransmissionHeader,
+    UnitOfWorkId,
 };
 
 use super::bind::numbers_differ;
@@ -305,17 +305,6 @@ impl SenderMca {
         let mut outgoing = take_header_off(queued, now)?;
         if self.config.channel.converts() && !is_moving(queued) {
             outgoing = converted(outgoing)?;
-        }
-        let descriptor = &mut outgoing.message.descriptor;
-        if !self.config.channel.base.is_automatic()
-            && descriptor.message_type != MessageType::REPORT
-        {
-            // Any other receiver checks a user of its own, except for reports.
-            let properties = &mut descriptor.properties;
-            properties.take_internal(InternalProperty::NamedDestination);
-            if !descriptor.report.wants_any() {
-                properties.take_internal(InternalProperty::Putter);
-            }
         }
         let length_max = self.agreed.as_ref().map_or(0, |a| a.message_length_max);
         if outgoing.message.data_length() > length_max as usize {

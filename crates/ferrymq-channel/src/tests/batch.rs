@@ -479,35 +479,13 @@ fn the_expiry_is_that_of_the_message_on_the_transmission_queue() {
 }
 
 #[test]
-fn only_an_automatic_channel_sends_the_putter() {
-    use ferrymq_objects::AttributeValue;
-    use ferrymq_types::InternalProperty;
-
-    let keys = [InternalProperty::Putter, InternalProperty::NamedDestination];
-    let cases = [
-        (false, 0, false),
-        (false, 0x800, false),
-        (false, 0, true),
-        (true, 0, false),
-    ];
-    for (is_automatic, report, is_report) in cases {
-        let mut sender = sender_config();
-        let mark = is_automatic.then(|| ("UNIFORM", AttributeValue::Word("YES".to_owned())));
-        sender.channel.base.kept = mark.into_iter().collect();
-        let mut pair = Pair::running_with(sender, receiver_config());
-        let mut sent = message("m", PERSISTENT);
-        sent.descriptor.report = ferrymq_types::ReportOptions::from_bits(report);
-        if is_report {
-            sent.descriptor.message_type = ferrymq_types::MessageType::REPORT;
-        }
-        for key in keys {
-            sent.descriptor.properties.set_internal(key, "x".into());
-        }
-        pair.from.put_message(super::transmitted(sent, "Q"));
-        pair.settle();
-        let arrived = &pair.to.puts[0].descriptor.properties;
-        let has = keys.map(|key| arrived.internal(key).is_some());
-        let has_both = is_automatic || is_report;
-        assert_eq!(has, [has_both || report != 0, has_both]);
-    }
+fn a_channel_sends_the_putter() {
+    let key = ferrymq_types::InternalProperty::Putter;
+    let mut pair = Pair::running_with(sender_config(), receiver_config());
+    let mut sent = message("m", PERSISTENT);
+    sent.descriptor.properties.set_internal(key, "x".into());
+    pair.from.put_message(super::transmitted(sent, "Q"));
+    pair.settle();
+    let arrived = &pair.to.puts[0].descriptor.properties;
+    assert_eq!(arrived.internal(key), Some(&"x".into()));
 }

@@ -30,7 +30,6 @@ use crate::{
 fn local_queue(id: u64, name: &str, usage: Usage) -> (ferrymq_types::QueueName, Queue) {
     let definition = LocalQueue {
         base: QueueBase {
-            redirected: None,
             id: ObjectId::new(id),
             name: queue(name),
             description: String::new(),
@@ -95,6 +94,7 @@ fn definitions(name: &str, id: u8, dead_letter: bool) -> Arc<QueueManager> {
         kept: ObjectMap::new(),
         authorities: ObjectMap::new(),
         changes: Default::default(),
+        referrers: Default::default(),
         clusters: Default::default(),
         node: 1,
     })

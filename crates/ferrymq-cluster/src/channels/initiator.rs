@@ -106,6 +106,8 @@ pub struct ChannelInitiator {
     receiver_gate: Arc<ReceiverGate>,
     /// The senders to other members that had no record and no messages when this run began.
     began_empty: BTreeSet<ChannelName>,
+    /// The index of the last command that the queue manager has.
+    served: watch::Receiver<u64>,
 }
 
 /// Takes the conversation out of the displays when it ends.
@@ -129,7 +131,11 @@ impl Drop for Registration {
 
 impl ChannelInitiator {
     /// Reads which channels are stopped, and starts those that ran when the queue manager ended, or have batches in doubt.
-    pub async fn start(host: Arc<Host>, handle: QueueManagerHandle) -> Result<Arc<Self>, Failure> {
+    pub async fn start(
+        host: Arc<Host>,
+        handle: QueueManagerHandle,
+        served: watch::Receiver<u64>,
+    ) -> Result<Arc<Self>, Failure> {
         let dialer = Dialer {
             host,
             handle: handle.clone(),
@@ -163,9 +169,20 @@ impl ChannelInitiator {
             starting_or_stopping: tokio::sync::Mutex::default(),
             receiver_gate: Arc::default(),
             began_empty,
+            served,
         });
         this.perform(&mut this.state(), effects);
         Ok(this)
+    }
+
+    /// Waits until the queue manager has every change of the definitions that was acknowledged before this call. Without a majority
+    /// of the nodes, it keeps those that it has.
+    pub(super) async fn catch_up(&self) {
+        let host = &self.dialer.host;
+        if host.metadata().current().await.is_ok() {
+            let (mut served, index) = (self.served.clone(), host.applied());
+            drop(served.wait_for(|at| *at >= index).await);
+        }
     }
 
     /// Follows triggers, and keeps the saved state current, until the engine has stopped.

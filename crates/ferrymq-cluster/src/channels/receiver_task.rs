@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use ferrymq_authority::records_decide;
 use ferrymq_channel::{
     AskId, Bind, ChannelState, Close, CloseReason, DeadLetterSetting, ReceiverConfig,
     ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
@@ -39,6 +40,9 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often a request that waits for memory is looked at.
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How long a message that could not be put waits for the latest definitions.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A partner that has bound to a channel that it may use, and its stream.
 pub struct Bound {
@@ -92,6 +96,8 @@ pub async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
         timers: BTreeMap::new(),
         asks: Asks::default(),
         held: VecDeque::new(),
+        initiator: Arc::clone(initiator),
+        may_lag: false,
         has_open_batch: false,
         is_stopping: false,
         connected: true,
@@ -120,6 +126,9 @@ struct Conversation {
     asks: Asks,
     /// Requests in their order, the first of which waits for memory. No frames are read meanwhile, so the sender waits too.
     held: VecDeque<(AskId, Request)>,
+    initiator: Arc<ChannelInitiator>,
+    /// Messages have arrived since this node last caught up with the definitions.
+    may_lag: bool,
     /// A batch was begun, and its commit was not sent yet.
     has_open_batch: bool,
     /// A stop does not wait for memory.
@@ -251,9 +260,8 @@ impl Conversation {
         })?;
         if let Some(routed) = frame.as_mut().and_then(wire::message_of) {
             self.translator.receive(routed, &mut self.directory);
-            let (to, descriptor) = (&routed.remote_queue_manager, &mut routed.message.descriptor);
-            self.authority
-                .record_putter(self.handle(), to, descriptor, now);
+            (self.authority).record_putter(self.handle(), &mut routed.message.descriptor);
+            self.may_lag = true;
         }
         Ok(frame)
     }
@@ -274,6 +282,16 @@ impl Conversation {
             self.has_open_batch |= begins_batch(&request);
             self.has_open_batch &=
                 !matches!(request, Request::CommitReceived(_) | Request::BackOut(_));
+            // A message is put by itself only after it has failed with others. Its sender may know a grant that this node lacks.
+            if matches!(request, Request::Put(_))
+                && std::mem::take(&mut self.may_lag)
+                && records_decide(&self.handle().objects())
+            {
+                let caught_up = Box::pin(self.initiator.catch_up());
+                timeout(CATCH_UP_TIMEOUT, caught_up)
+                    .await
+                    .unwrap_or_default();
+            }
             match self.authority.admit(self.handle(), request) {
                 Ok(request) => requests.push((ask, request)),
                 Err(failure) => self.asks.fail(ask, failure),

@@ -51,7 +51,7 @@ pub(crate) async fn start(
         mut closed,
     } = started.await.map_err(|e| RunError::metadata(&e))??;
     queue_managers.serve_homes(&handle, &at_start);
-    super::serve_members(&handle, &at_start.definitions);
+    super::serve_others(&handle, &at_start.definitions);
     let definitions = host.metadata().watch();
     handle.authorities().follow(definitions);
     // Unless the only node is starting, a command or plan that deletes them may still be on its way.
@@ -62,7 +62,8 @@ pub(crate) async fn start(
     }
     let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
     tasks.spawn(events::run(name.clone(), received, triggers));
-    let channels = ChannelInitiator::start(host.clone(), handle.clone())
+    let served = queue_managers.served.subscribe();
+    let channels = ChannelInitiator::start(host.clone(), handle.clone(), served)
         .await
         .map_err(|failure| RunError::Metadata(failure.reason.to_string()))?;
     tasks.spawn(channels.clone().follow(triggered));

@@ -574,7 +574,7 @@ fn members(rig: &mut Rig) {
     let general = [
         Request::from(request::WatchPresence(None)),
         request::SetDeleted([name("GONE")].into()).into(),
-        request::SetMembers(Vec::new()).into(),
+        request::SetOthers(Vec::new()).into(),
         request::HomeUse(keys).into(),
         request::RenameHiddenQueues.into(),
         request::PauseMoves(1, vec![name("DEEP")]).into(),

@@ -11,6 +11,8 @@ use super::survey::Survey;
 pub struct Operation {
     /// Its id, which is stored with every message that it moves or removes.
     pub id: Option<u64>,
+    /// The operator, if authority records allow the operation and no role does. It becomes the putter where it names the target.
+    pub putter: Option<ferrymq_authority::Putter>,
     /// Selects only messages that this earlier operation moved or removed.
     pub of_operation: Option<u64>,
     /// Selects only messages whose cause contains this text, ignoring case.

@@ -10,10 +10,10 @@ mod homes;
 mod off_queues;
 mod presentation;
 mod private;
+mod putters;
 
 use std::sync::Arc;
 
-use ferrymq_authority::{IndirectRoutes, records_decide};
 use ferrymq_objects::{
     CHANNEL_INITIATION_QUEUE, HomeTable, LocalQueue, Queue, QueueManager, Target, Usage,
     changed_keys,
@@ -27,9 +27,11 @@ use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, counted};
 use dynamic::Dynamic;
 use off_queues::OffQueues;
 use private::Owners;
+use putters::Putters;
 
 pub(crate) use dynamic::ID_BIT;
 pub(crate) use private::{NameFormat, Owner};
+pub(crate) use putters::presume_putter;
 
 #[derive(Debug)]
 pub(crate) struct Catalog {
@@ -37,7 +39,7 @@ pub(crate) struct Catalog {
     qmgr: Arc<QueueManager>,
     /// Those of commands alone.
     defined: Arc<QueueManager>,
-    indirect_routes: IndirectRoutes,
+    putters: Putters,
     limits: Limits,
     homes: Option<Arc<HomeTable>>,
     /// The version that the cluster has enabled, or 0 until the runtime reports it. Fields of version 13 are always stored.
@@ -81,7 +83,7 @@ impl Catalog {
         Self {
             off_queues: OffQueues::of(&qmgr),
             defined: Arc::clone(&qmgr),
-            indirect_routes: IndirectRoutes::new(Arc::clone(&qmgr)),
+            putters: Putters::new(Arc::clone(&qmgr)),
             qmgr,
             limits: Limits::default(),
             homes: None,
@@ -143,19 +145,6 @@ impl Catalog {
         for name in current.chain(record.deaths.iter_mut().map(|past| &mut past.queue)) {
             *name = self.storable(name);
         }
-    }
-
-    pub(crate) const fn indirect_routes(&self) -> &IndirectRoutes {
-        &self.indirect_routes
-    }
-
-    pub(crate) fn set_members(&mut self, members: Vec<Arc<QueueManager>>) {
-        self.indirect_routes.set_members(members);
-    }
-
-    /// Whether new messages and subscriptions record their user.
-    pub(crate) fn records_putters(&self) -> bool {
-        records_decide(&self.qmgr)
     }
 
     /// 2031 if a message of this length cannot be stored. A temporary queue asks before it takes a persistent message, which may fail.
@@ -322,7 +311,7 @@ impl Catalog {
         all.queues.clone_from(&self.qmgr.queues);
         let before = std::mem::replace(&mut self.qmgr, Arc::new(all));
         let earlier = std::mem::replace(&mut self.defined, Arc::clone(defined));
-        self.indirect_routes.set_own(Arc::clone(defined));
+        self.putters.set_own(Arc::clone(defined));
         let mut changed = ChangedQueues::default();
         for name in changed_keys(&earlier.queues, &defined.queues) {
             self.define(name, defined.queues.get(name));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ferrymq_objects::Binding;
 use ferrymq_selector::Selector;
-use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence, Timestamp};
+use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence};
 
 use super::Connections;
 use super::context::MessageContext;
@@ -42,8 +42,6 @@ pub(crate) struct Handle {
     selector: Option<Arc<Selector>>,
     /// Where its messages go, if a cluster has a choice.
     pub(crate) bound: Option<Bound>,
-    /// When its authority was checked.
-    opened: Timestamp,
 }
 
 impl Handle {
@@ -293,7 +291,7 @@ impl Connections {
     pub(crate) fn insert(
         &mut self,
         key: (ConnectionId, HandleId),
-        (name, opened): (ObjectName, Timestamp),
+        name: ObjectName,
         options: OpenOptions,
         queue: Option<ObjectId>,
         selector: Option<Arc<Selector>>,
@@ -310,7 +308,6 @@ impl Connections {
             saved_context: None,
             selector,
             bound,
-            opened,
         };
         self.handles.insert(key, open);
     }
@@ -364,7 +361,6 @@ impl Connections {
         let anew = |is_fixed| Wish {
             has_travelled,
             is_fixed,
-            opened: handle.map(|it| (it.opened, it.queue)),
             ..Wish::default()
         };
         let Some((handle, bound)) = handle.and_then(|h| Some((h, h.bound.as_ref()?))) else {

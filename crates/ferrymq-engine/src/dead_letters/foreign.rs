@@ -1,10 +1,9 @@
 //! Failure records that arrive over a channel. They tell facts, and give their sender no authority.
 
-use ferrymq_types::{FailureRecord, QueueManagerName, Refusal};
+use ferrymq_authority::Putter;
+use ferrymq_types::{FailureRecord, QueueManagerName};
 
-use super::Origin;
-use super::refused::may_put;
-use crate::api::{ConnectionId, Object, Put};
+use crate::api::{ConnectionId, Object, ObjectName, Put};
 use crate::catalog::Catalog;
 use crate::channels::Channels;
 use crate::connections::Connections;
@@ -30,9 +29,8 @@ pub(crate) fn accept_foreign_record(
         if let Some(death) = record.current.as_mut().filter(|it| it.by.is_empty()) {
             death.by = format!("queue manager {}", receiver.row.sender_name);
         }
-        let user = connections.user(connection).unwrap_or_default();
-        let sender = Refusal::new(receiver.row.channel.clone(), user.to_owned());
-        follow_subscription(catalog, topics, &record, &sender, put);
+        let user = Putter::from_name(connections.user(connection).unwrap_or_default());
+        follow_subscription(catalog, topics, &record, &user, put);
     }
     catalog.complete_record_names(&mut record);
     put.descriptor.failure = (*record != FailureRecord::default()).then_some(record);
@@ -54,7 +52,7 @@ fn follow_subscription(
     catalog: &Catalog,
     topics: &Topics,
     record: &FailureRecord,
-    channel: &Refusal,
+    channel: &Putter,
     put: &mut Put,
 ) {
     let objects = catalog.qmgr();
@@ -66,13 +64,7 @@ fn follow_subscription(
             .is_none_or(|it| objects.answers_to(it))
         && catalog.local(&name.queue).is_err()
         && let Some(queue) = record.returning_to().and_then(|it| topics.queue_of(it))
-        && may_put(
-            catalog,
-            topics,
-            channel,
-            &put.descriptor,
-            &Origin::local(queue),
-        ) == Some(true)
+        && catalog.may_reach(channel, &ObjectName::local(queue.clone()))
     {
         name.queue = queue.clone();
     }

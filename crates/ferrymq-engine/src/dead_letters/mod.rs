@@ -10,8 +10,7 @@ mod foreign;
 mod last_cause;
 mod origin;
 mod recovery;
-mod redefined_origin;
-mod refused;
+mod retry_authority;
 mod route;
 mod service;
 mod survey;
@@ -33,7 +32,7 @@ pub(crate) use arrivals::{
 };
 pub(crate) use foreign::accept_foreign_record;
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
-pub(crate) use refused::{check_publication, check_retry, check_subscriber, note_refusal};
+pub(crate) use retry_authority::{may_retry, note_refusal};
 pub(crate) use route::{
     ON_TRANSMISSION_QUEUE, failed_on_foreign_route, is_route_ambiguous, mark_local_failure,
     note_route,

@@ -30,14 +30,6 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    /// A queue of this queue manager, without further facts.
-    pub(super) fn local(queue: &QueueName) -> Self {
-        Self {
-            queue: Some(queue.clone()),
-            ..Self::default()
-        }
-    }
-
     /// The queue with its queue manager; `None` if there is no queue, or either name is invalid.
     pub(crate) fn name(&self) -> Option<ObjectName> {
         let elsewhere = self.elsewhere.as_deref().map(QueueManagerName::new);

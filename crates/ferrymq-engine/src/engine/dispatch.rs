@@ -378,8 +378,8 @@ impl Engine {
             Request::Jobs(_) => Ok(self.jobs.list_jobs()),
 
             // The uniform cluster.
-            Request::SetMembers(it) => {
-                self.catalog.set_members(it.0);
+            Request::SetOthers(it) => {
+                self.catalog.set_others(it.0);
                 DONE
             }
             Request::SetDeleted(it) => {

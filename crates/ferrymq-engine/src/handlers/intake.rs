@@ -9,6 +9,7 @@ use crate::handlers::publish::publish_handler;
 use crate::handlers::put::{Names, put_handler, recognise_dead_letter};
 use crate::handlers::redistribute::redistribute_handler;
 use crate::handlers::subscriptions::subscription_handler;
+use crate::migrate;
 use crate::redistribution::transit;
 
 handler! {
@@ -75,13 +76,7 @@ impl IntakeHandler<'_> {
             let caller = (&*self.connections, connection);
             accept_foreign_record(self.catalog, self.channels, self.topics, caller, &mut put);
         }
-        recognise_dead_letter(
-            self.catalog,
-            self.channels,
-            self.connections,
-            connection,
-            &mut put,
-        );
+        recognise_dead_letter(self.catalog, self.channels, connection, &mut put);
         if is_moving {
             let state = transit::unpack(&mut put.descriptor);
             if let Some(to) = redistribute_handler!(self).destination(connection, &put) {
@@ -91,7 +86,12 @@ impl IntakeHandler<'_> {
             put.options.deliver_at = state.delivery.due;
         }
         if let Some(to) = self.topics.published_to(self.catalog, connection, &put)? {
-            put_handler!(self).accept_publication(connection, &to, &mut put)?;
+            put_handler!(self).check_publisher(&to, &put)?;
+            if to.alias.is_some() {
+                migrate::remove_admitted_topics(&mut put.descriptor.properties);
+                // The application chose the member of the alias, not that of the subscribers' copies.
+                put.descriptor.set_placement(Placement::Free);
+            }
             put.descriptor.properties.clear_transit();
             // Subscribers get new messages, not dead letters.
             put.descriptor.failure.take_if(|it| it.foreign().is_some());

@@ -99,14 +99,8 @@ impl OpenHandler<'_> {
             }
         }
         let actual = OpenOptions { input, ..options };
-        self.connections.insert(
-            (connection, handle),
-            (name, step.now),
-            actual,
-            queue,
-            selector,
-            bound,
-        );
+        self.connections
+            .insert((connection, handle), name, actual, queue, selector, bound);
         if let Some(id) = queue.filter(|_| options.co_operative) {
             self.queues.co_operates(id);
         }

@@ -9,9 +9,7 @@ mod choice;
 mod rerouting;
 
 use ferrymq_objects::{Clusters, Place, QueueManager, Resolution, Target};
-use ferrymq_types::{
-    ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing, Timestamp,
-};
+use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing};
 
 use crate::api::{ChannelHealth, Failure, ObjectName};
 use crate::work::{BTreeMap, BTreeSet};
@@ -49,8 +47,6 @@ pub(crate) struct Wish {
     pub(crate) is_fixed: bool,
     /// Another member of the uniform cluster has accepted it and checked `PUT` of the shared definitions. It may exceed `MAXDEPTH`.
     pub(crate) is_accepted: bool,
-    /// When its handle was opened, and the local queue to which the name led then.
-    pub(crate) opened: Option<(Timestamp, Option<ObjectId>)>,
     /// The channels to queue instances without room for the message. Others of the same priority are preferred.
     pub(crate) without_room: Vec<ChannelName>,
 }

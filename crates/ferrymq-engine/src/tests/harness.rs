@@ -52,7 +52,6 @@ pub(super) fn unit(n: u8) -> UnitOfWorkId {
 
 fn base(id: u64, name: &str) -> QueueBase {
     QueueBase {
-        redirected: None,
         id: ObjectId::new(id),
         name: queue_name(name),
         description: String::new(),
@@ -174,6 +173,7 @@ pub(super) fn definitions() -> QueueManager {
         kept: ObjectMap::new(),
         authorities: ObjectMap::new(),
         changes: Default::default(),
+        referrers: Default::default(),
         clusters: Default::default(),
         node: 1,
     }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use ferrymq_authority::Putter;
-use ferrymq_objects::{Attributes, KeptObject, SubscriptionTerms, TopicPattern};
+use ferrymq_authority::{Putter, records_decide};
+use ferrymq_objects::{
+    Attributes, Authority, KeptObject, SubscriptionTerms, TopicPattern, TopicTree,
+};
 use ferrymq_selector::{MessageFields, PublicationFields, Selector};
 use ferrymq_types::{
     AttributeValue, CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode,
@@ -54,7 +56,7 @@ pub(crate) struct Subscription {
     /// Who has it open: at most one, unless it is a shared JMS subscription.
     pub(crate) users: BTreeSet<(ConnectionId, HandleId)>,
     pub(crate) jms: Option<JmsTerms>,
-    /// The application that chose its `DEST`, if authority records decided then.
+    /// The application that owns it, if it is durable or that chose its `DEST`. An earlier release may not have recorded it.
     pub(crate) putter: Option<Putter>,
     /// Set while it only waits for earlier publications of other members.
     pub(super) ended: Option<Ended>,
@@ -140,8 +142,22 @@ impl Subscription {
 
     /// That application, as the putter of its copies.
     pub(crate) fn chooser(&self, catalog: &Catalog) -> Option<Putter> {
-        let is_presumed = || self.is_to_chosen_queue() && catalog.records_putters();
-        (self.putter.clone()).or_else(|| is_presumed().then(|| Putter::presumed(&self.terms.user)))
+        let presumed =
+            || records_decide(catalog.qmgr()).then(|| Putter::presumed(&self.terms.user));
+        self.is_to_chosen_queue()
+            .then(|| self.putter.clone().or_else(presumed))?
+    }
+
+    /// Whether it outlasts the handles that a revocation ends, or chooses a queue. It then needs its owner's groups.
+    pub(crate) const fn needs_owner(&self) -> bool {
+        self.is_to_chosen_queue() || matches!(self.origin, Origin::Durable)
+    }
+
+    /// Whether its owner has lost `SUB`. It gets no copies then.
+    pub(crate) fn is_revoked(&self, catalog: &Catalog, tree: &TopicTree) -> bool {
+        let topic = (tree, self.terms.topic.as_str());
+        (self.putter.as_ref())
+            .is_some_and(|it| !catalog.may_use_topic(it, topic, Authority::Subscribe))
     }
 
     /// `EXPIRY`, as a time.
@@ -275,7 +291,7 @@ impl Topics {
         self.subscriptions.get_mut(&number)
     }
 
-    /// Records the owner of a subscription that has no putter yet, when it resumes. Returns the row to store then.
+    /// Records the present groups of a subscription's owner, when it resumes. Returns the row to store if they have changed.
     pub(crate) fn record_owner(
         &mut self,
         catalog: &Catalog,
@@ -283,7 +299,10 @@ impl Topics {
         (user, putter): (&str, Putter),
     ) -> Option<SubscriptionRow> {
         let subscription = self.subscription_mut(number).filter(|it| {
-            it.putter.is_none() && it.is_to_chosen_queue() && it.is_stored && it.terms.user == user
+            it.putter.as_ref() != Some(&putter)
+                && it.needs_owner()
+                && it.is_stored
+                && it.terms.user == user
         })?;
         subscription.putter = Some(putter);
         Some(subscription.stored_row(catalog, number))

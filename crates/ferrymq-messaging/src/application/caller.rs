@@ -339,9 +339,8 @@ impl Caller {
             self.may_open(&queue, &[Authority::Put])?;
         }
         selector(text("SELECTOR"))?;
-        if (call.resume || call.attributes.get("DEST").is_some())
-            && let Some(putter) = self.client.asker.putter(&self.queue_manager().objects())
-        {
+        if call.resume || call.durable || call.attributes.get("DEST").is_some() {
+            let putter = self.client.asker.putter(&self.queue_manager().objects());
             let given = call
                 .attributes
                 .iter()

@@ -2,14 +2,11 @@
 
 use std::time::Duration;
 
-use ferrymq_authority::admit_topics;
 use ferrymq_engine::{Ask as _, Context, Failure, Object, Put, PutDone, Request, request};
 use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
 use ferrymq_runtime::engine_thread::handle::unexpected;
-use ferrymq_types::{
-    AccountingToken, ApplicationType, Persistence, QueueName, ReasonCode, TopicString, rfh2,
-};
+use ferrymq_types::{AccountingToken, ApplicationType, Persistence, QueueName, ReasonCode, rfh2};
 
 use super::unit_ids::with_client_id;
 use super::{Caller, PutCall, failed, user_id};
@@ -49,7 +46,7 @@ impl Caller {
             self.identify();
         }
         let fail = |failure| self.error(with_client_id(failure, token));
-        let request = self.put_request(call, Vec::new()).map_err(fail)?;
+        let request = self.put_request(call).map_err(fail)?;
         self.pass_gate(&request).await.map_err(fail)?;
         let reply = self.connection.ask(request).await.map_err(fail)?;
         Put::reply(reply).ok_or_else(|| fail(unexpected()))
@@ -66,16 +63,11 @@ impl Caller {
         Ok(found.map_err(|why| self.error(why))? == Some(Persistence::Persistent))
     }
 
-    /// `topics` are those on which other members may publish the puts of its handle.
-    pub(super) fn put_request(
-        &self,
-        call: PutCall,
-        mut topics: Vec<TopicString>,
-    ) -> Result<Request, Failure> {
+    pub(super) fn put_request(&self, call: PutCall) -> Result<Request, Failure> {
         call.check_delay(self)?;
         let (mut boxed, asker) = (call.put, &self.client.asker);
         let put = &mut *boxed;
-        topics.extend(self.may_put(&put.object, put.context)?);
+        self.may_put(&put.object, put.context)?;
         let (descriptor, named) = (&mut put.descriptor, queue_of(&put.object));
         self.check_length(
             put.body
@@ -83,7 +75,6 @@ impl Caller {
                 .saturating_add(descriptor.properties.length()),
         )
         .and_then(|()| rfh2::fold(descriptor, &mut put.body))
-        .and_then(|()| admit_topics(&mut descriptor.properties, &topics))
         .map_err(|reason| failed(reason, named))?;
         asker.may_lead_further(self.queue_manager(), descriptor, &put.body)?;
         if !matches!(put.context, Context::SetIdentity | Context::SetAll) {
@@ -101,10 +92,8 @@ impl Caller {
             descriptor.put_application_type = ApplicationType::UNIX;
             descriptor.application_origin_data.clear();
         }
-        let objects = self.queue_manager().objects();
-        if let Some(putter) = asker.putter(&objects) {
-            putter.record_put(&objects, descriptor, self.now());
-        }
+        let putter = asker.putter(&self.queue_manager().objects());
+        putter.record_in(&mut descriptor.properties);
         descriptor.failure = None;
         descriptor.expires_at = call.expiry.map(|after| self.now().saturating_add(after));
         put.options.deliver_at =
@@ -114,8 +103,7 @@ impl Caller {
         Ok(Request::Put(boxed))
     }
 
-    /// Returns the topics on which other members may publish a put by name.
-    fn may_put(&self, object: &Object, context: Context) -> Result<Vec<TopicString>, Failure> {
+    fn may_put(&self, object: &Object, context: Context) -> Result<(), Failure> {
         let (asker, handle) = (&self.client.asker, self.queue_manager());
         let by_context = match context {
             Context::Default | Context::None => None,
@@ -125,17 +113,13 @@ impl Caller {
             Context::SetAll => Some(Authority::SetAll),
         };
         match (object, by_context) {
-            (Object::Named(name), None) => asker.admit_open(handle, name, &[Authority::Put]),
+            (Object::Named(name), None) => asker.may_open(handle, name, &[Authority::Put]),
             (Object::Named(name), Some(further)) => {
-                asker.admit_open(handle, name, &[Authority::Put, further])
+                asker.may_open(handle, name, &[Authority::Put, further])
             }
-            (Object::Topic(name), _) => self
-                .may_publish(name, by_context.as_slice())
-                .map(|()| Vec::new()),
+            (Object::Topic(name), _) => self.may_publish(name, by_context.as_slice()),
             // Whether it was opened for that is known to the engine.
-            (Object::Handle(_), _) => asker
-                .may_set_context(handle, by_context.as_slice())
-                .map(|()| Vec::new()),
+            (Object::Handle(_), _) => asker.may_set_context(handle, by_context.as_slice()),
         }
     }
 

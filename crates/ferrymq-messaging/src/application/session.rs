@@ -3,7 +3,6 @@
 
 mod consumers;
 mod exclusive;
-mod outbound;
 mod parked;
 mod requests;
 mod source;
@@ -94,7 +93,6 @@ struct Calls {
     /// In a uniform cluster, the open subscriptions with a `DEST` queue.
     with_destination: std::collections::BTreeSet<ferrymq_engine::HandleId>,
     exclusive: ExclusiveHandles,
-    outbound: BTreeMap<ferrymq_engine::HandleId, outbound::Outbound>,
 }
 
 /// What a call counts for while it is under way.

@@ -170,7 +170,7 @@ pub struct ReceiverChannel {
     pub base: ChannelBase,
     /// `MCAUSER`: the user with whose authority messages are put; empty is the queue manager, which may do everything.
     pub mca_user: String,
-    /// `PUTAUT`. Default `DEF`.
+    /// `PUTAUT`. `PUTTER` in the default objects; `DEF` is how IBM MQ does it.
     pub put_authority: PutAuthority,
     /// `BATCHSZ`, messages. Default 50. The lower of the ends.
     pub batch_size: u32,
@@ -218,8 +218,10 @@ pub enum PutAuthority {
     Default,
     /// `CTX`: that of the user whom the message names too.
     Context,
+    /// `PUTTER`: that of the user who put the message too, if it comes from a queue manager of this cluster.
+    Putter,
 }
-words!(PutAuthority: "DEF" = Default, "CTX" = Context);
+words!(PutAuthority: "DEF" = Default, "CTX" = Context, "PUTTER" = Putter);
 
 /// Where applications connect. `CHLTYPE(SVRCONN)` or `CHLTYPE(AMQP)`.
 #[derive(Debug, Clone, PartialEq, Eq)]

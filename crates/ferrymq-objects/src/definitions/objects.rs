@@ -15,7 +15,7 @@ use crate::migrate::Rules;
 use crate::object::Object;
 use crate::policy::RedeliveryPolicy;
 use crate::process::Process;
-use crate::queue::{LocalQueue, Queue, local};
+use crate::queue::{LocalQueue, Queue};
 use crate::queue_manager::QueueManager;
 use crate::redelivery::check::{check_change, check_new_queue};
 
@@ -43,9 +43,6 @@ impl Checked for Queue {
         queue_manager: &QueueManager,
         rules: Rules,
     ) -> Result<(), CommandError> {
-        let same_route =
-            before.filter(|it| rules.keeps_times && local(it).is_none() && self.has_same_route(it));
-        self.set_redirected(same_route.map(Self::redirected));
         self.check_attributes()?;
         if rules.checks_queues {
             self.check_clusters(before)?;

@@ -34,6 +34,8 @@ const AMQP: u32 = 11;
 const FULL_NAMES: u32 = 13;
 /// The default objects and the base topic have `DEFPSIST(YES)`.
 const PERSISTENT_DEFAULTS: u32 = 14;
+/// `PUTAUT(PUTTER)`, which the default receivers have.
+const PUTTER_CHECKS: u32 = 14;
 
 /// How commands are applied under the enabled command version. Everything is true from [`Command::VERSION_MIN`] on.
 #[derive(Clone, Copy)]
@@ -44,7 +46,7 @@ pub(crate) struct Rules {
     /// A cluster receiver needs no `CONNAME`.
     pub(crate) allows_blank_receivers: bool,
     pub(crate) creates_retained_queue: bool,
-    /// Copies of a shared queue get its times, and an alias or a remote queue keeps the time of its last redirection.
+    /// Copies of a shared queue get its times.
     pub(crate) keeps_times: bool,
     pub(crate) naming: Naming,
 }
@@ -107,7 +109,10 @@ impl Command {
         let attributes = action.attributes().into_iter();
         let versions = attributes.flat_map(|(kind, all)| {
             all.iter()
-                .filter_map(move |(keyword, _)| Some(declaration(kind, keyword)?.since))
+                .filter_map(move |(keyword, value)| match (keyword, value.as_str()) {
+                    ("PUTAUT", Some("PUTTER")) => Some(PUTTER_CHECKS),
+                    _ => Some(declaration(kind, keyword)?.since),
+                })
         });
         Self {
             version: versions.fold(lowest, u32::max),

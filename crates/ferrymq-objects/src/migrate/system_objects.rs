@@ -6,7 +6,7 @@ use ferrymq_types::{
 
 use super::TOPICS;
 use super::placeholders::{PLACEHOLDERS, Settings};
-use super::{AMQP, AT_FIRST, DUMPS, FULL_NAMES, IBM_DEFAULTS, PERSISTENT_DEFAULTS};
+use super::{AMQP, AT_FIRST, DUMPS, FULL_NAMES, IBM_DEFAULTS, PERSISTENT_DEFAULTS, PUTTER_CHECKS};
 use crate::channel::Channel;
 use crate::channel_rule::ChannelRule;
 use crate::command::Applied;
@@ -24,6 +24,12 @@ use crate::system_objects::{
 
 /// `MAXHANDS` of new queue managers. JMS frameworks cache a producer for each destination, and a subscriber takes two handles.
 const MANY_HANDLES: u32 = 4096;
+
+const RECEIVERS: [ObjectKind; 3] = [
+    ObjectKind::ReceiverChannel,
+    ObjectKind::RequesterChannel,
+    ObjectKind::ClusterReceiverChannel,
+];
 
 /// The first command version whose queue managers have the default object of a kind.
 const fn since(kind: ObjectKind) -> u32 {
@@ -110,6 +116,9 @@ pub(crate) fn new_queue_manager(
     for kind in kinds().filter(|it| *it != ObjectKind::AmqpChannel) {
         match kind.class() {
             ObjectClass::Queue => to.define(kind, kind.default_object(), defaults),
+            ObjectClass::Channel if version >= PUTTER_CHECKS && RECEIVERS.contains(&kind) => {
+                to.define(kind, kind.default_object(), &[("PUTAUT", "PUTTER")]);
+            }
             ObjectClass::Channel | ObjectClass::Process => {
                 to.define(kind, kind.default_object(), &[])
             }

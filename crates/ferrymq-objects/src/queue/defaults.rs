@@ -26,7 +26,6 @@ fn base(name: QueueName) -> QueueBase {
         cap_expiry: None,
         kept: Attributes::new(),
         altered: Timestamp::ZERO,
-        redirected: None,
     }
 }
 

@@ -3,7 +3,6 @@
 mod attributes;
 mod defaults;
 mod order;
-mod redirection;
 
 use core::time::Duration;
 
@@ -180,8 +179,6 @@ pub struct QueueBase {
     pub kept: Attributes,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
-    /// When an alias or a remote queue began to lead to its target, if that was before `altered`.
-    pub redirected: Option<Timestamp>,
 }
 
 /// A queue that holds messages. `QLOCAL`.
@@ -377,7 +374,6 @@ impl Queue {
         let mut altered = self.clone();
         altered.set_all(attributes)?;
         altered.base_mut().altered = now;
-        altered.set_redirected(None);
         altered.check_attributes()?;
         Ok(altered)
     }

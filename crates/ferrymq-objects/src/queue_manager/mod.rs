@@ -1,6 +1,7 @@
 //! A queue manager: its own attributes and the objects that it owns.
 
 pub(crate) mod attributes;
+pub(crate) mod backout_sources;
 pub(crate) mod replicas;
 
 use core::time::Duration;
@@ -13,6 +14,7 @@ use ferrymq_types::{
 };
 use imbl::ordmap::DiffItem;
 
+use self::backout_sources::Referrers;
 use self::replicas::REPLICAS;
 use crate::attribute::Attributes;
 use crate::authority_record::{AuthorityChecks, AuthorityProfile, AuthorityRecords};
@@ -213,6 +215,8 @@ pub struct QueueManager {
     pub clusters: Arc<Clusters>,
     /// The node that hosts it.
     pub node: u64,
+    /// The index of [`Self::backout_sources`].
+    pub referrers: Referrers,
 }
 
 impl QueueManager {
@@ -231,6 +235,7 @@ impl QueueManager {
             changes: ObjectMap::new(),
             clusters: Arc::default(),
             node,
+            referrers: Referrers::default(),
         }
     }
 

@@ -112,6 +112,17 @@ impl QueueManager {
         splits.iter().find_map(|parts| self.individual_usage(parts))
     }
 
+    /// The queues for which a policy makes `name` the individual dead-letter or expiry queue. `None` stands for a subscription, or for
+    /// a queue whose name is cut.
+    #[must_use]
+    pub fn sources_by_policy<'a>(&'a self, name: &'a str) -> Vec<Option<&'a str>> {
+        let splits = self.target_names(name).into_iter();
+        splits
+            .filter(|it| self.individual_usage(it).is_some())
+            .map(|it| (!it.has_label() && !it.hides_source()).then_some(it.source))
+            .collect()
+    }
+
     fn individual_usage(&self, parts: &TargetName<'_>) -> Option<Usage> {
         let usage_for = |matched: &str| {
             self.redelivery_for(matched, Usage::Normal)?

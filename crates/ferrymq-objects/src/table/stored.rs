@@ -22,6 +22,7 @@ pub(crate) const CREATED: &str = "CREATED";
 /// Milliseconds since 1970.
 pub(crate) const ALTERED: &str = "ALTERED";
 /// Of an alias or a remote queue that has led to its target since before its last change: milliseconds since 1970.
+/// Only in snapshots of release 0.3.0, and ignored.
 pub(crate) const REDIRECTED: &str = "REDIRECTED";
 pub(crate) const QMNAME: &str = "QMNAME";
 /// The bytes of the queue manager's id, as hexadecimal digits.

@@ -5,7 +5,6 @@ use std::sync::{Arc, Weak};
 
 use ferrymq_engine::ObjectName;
 use ferrymq_objects::{Authority, QueueManager};
-use ferrymq_types::TopicString;
 use parking_lot::Mutex;
 
 const REMEMBERED_MAX: usize = 16;
@@ -18,7 +17,6 @@ struct Open {
     members_index: Option<u64>,
     name: ObjectName,
     wanted: Vec<Authority>,
-    topics: Vec<TopicString>,
 }
 
 /// Newest first.
@@ -26,24 +24,22 @@ struct Open {
 pub(super) struct AllowedOpens(Mutex<VecDeque<Open>>);
 
 impl AllowedOpens {
-    /// If the open was allowed: the topics to which it leads on other members.
-    pub(super) fn find(
+    pub(super) fn contains(
         &self,
         objects: &Arc<QueueManager>,
         name: &ObjectName,
         wanted: &[Authority],
         members_index: impl Fn() -> u64,
-    ) -> Option<Vec<TopicString>> {
+    ) -> bool {
         let opens = self.0.lock();
-        let found = opens.iter().find(|open| {
+        opens.iter().any(|open| {
             std::ptr::eq(open.objects.as_ptr(), Arc::as_ptr(objects))
                 // Names with the same hash are equal, but other profiles may cover them.
                 && open.name.queue.as_str() == name.queue.as_str()
                 && open.name.queue_manager == name.queue_manager
                 && open.wanted == wanted
                 && open.members_index.is_none_or(|index| index == members_index())
-        });
-        found.map(|open| open.topics.clone())
+        })
     }
 
     pub(super) fn insert(
@@ -52,7 +48,6 @@ impl AllowedOpens {
         name: &ObjectName,
         wanted: &[Authority],
         members_index: Option<u64>,
-        topics: &[TopicString],
     ) {
         // The application's name may become known without a change of the definitions.
         if name.queue.stem().is_some() {
@@ -65,7 +60,6 @@ impl AllowedOpens {
             members_index,
             name: name.clone(),
             wanted: wanted.to_vec(),
-            topics: topics.to_vec(),
         });
     }
 }

@@ -1,16 +1,16 @@
 //! The authority of a receiving channel.
 
 use ferrymq_authority::{
-    Putter, Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened,
-    records_decide,
+    Putter, Refusal, User, is_checked_there, needs_of_receiver, opened, records_decide,
 };
 use ferrymq_engine::{Failure, Object, ObjectName, Put, Request, request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
 use ferrymq_types::{
-    InternalProperty, MessageDescriptor, MessageType, QueueManagerName, Timestamp,
+    DeadLetterHeader, InternalProperty, MessageDescriptor, MessageType, QueueManagerName,
+    ReasonCode,
 };
 
-use super::{Access, Asker, Attempt, further_queues, topics_on_members};
+use super::{Access, Asker, Attempt, further_queues};
 use crate::audit::Actor;
 use crate::engine_thread::handle::QueueManagerHandle;
 
@@ -21,12 +21,18 @@ pub struct ReceiverAuthority {
     channel: Asker,
     /// `PUTAUT(CTX)`: the user that each message names must be allowed to put it too.
     by_context: bool,
+    /// `PUTAUT(PUTTER)`: a message from a queue manager of this cluster keeps its putter, whom the engine checks.
+    by_putter: bool,
     /// A `[[trust]]` entry names the channel.
     is_partner: bool,
-    /// It connects the members of a uniform cluster, so the sender has checked its messages.
+    /// It connects the members of a uniform cluster, and its messages keep their putters.
     is_automatic: bool,
     /// The sending queue manager, if it belongs to this cluster.
     sender: Option<QueueManagerName>,
+}
+
+fn message_user(descriptor: &MessageDescriptor) -> User {
+    super::user_named(descriptor.user_identifier.trim_end())
 }
 
 impl ReceiverAuthority {
@@ -38,6 +44,7 @@ impl ReceiverAuthority {
         Self {
             channel: Asker::new(user, channel.base.name.to_string(), Access::default(), None),
             by_context: channel.put_authority == PutAuthority::Context,
+            by_putter: channel.put_authority == PutAuthority::Putter,
             is_partner: false,
             is_automatic: channel.base.is_automatic(),
             sender: None,
@@ -81,21 +88,7 @@ impl ReceiverAuthority {
     ///
     /// # Errors
     /// 2035 for a message by itself, and the operator knows why.
-    pub fn admit(
-        &self,
-        handle: &QueueManagerHandle,
-        mut request: Request,
-    ) -> Result<Request, Failure> {
-        match &mut request {
-            _ if self.is_automatic => {}
-            Request::Put(put) => self.admit_topics(handle, put),
-            Request::PutReceived(request::PutReceived { puts, .. }) => {
-                for put in puts {
-                    self.admit_topics(handle, put);
-                }
-            }
-            _ => {}
-        }
+    pub fn admit(&self, handle: &QueueManagerHandle, request: Request) -> Result<Request, Failure> {
         let is_free = self.channel.user.administrator && !self.by_context;
         if is_free || !records_decide(&handle.objects()) {
             return Ok(request);
@@ -104,6 +97,7 @@ impl ReceiverAuthority {
             Request::Put(mut put) => match self.check(handle, &put, None) {
                 Ok(()) => {
                     self.check_origin(handle, &mut put);
+                    self.record_refused_user(handle, &mut put);
                     Ok(Request::Put(put))
                 }
                 Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
@@ -122,62 +116,57 @@ impl ReceiverAuthority {
         }
     }
 
-    /// Replaces the topics for which the sender has admitted a message with those that this channel may use.
-    fn admit_topics(&self, handle: &QueueManagerHandle, put: &mut Put) {
-        let mut topics = match &put.object {
-            Object::Named(name) if put.header.is_empty() && handle.homes().view().is_some() => {
-                topics_on_members(handle, name)
-            }
-            _ => Vec::new(),
-        };
-        topics.retain(|it| {
-            self.channel
-                .check_topic(handle, it.as_str(), &[Authority::Publish])
-                .is_ok()
-        });
-        // Without room for them, the other member dead-letters the message.
-        admit_topics(&mut put.descriptor.properties, &topics).unwrap_or_default();
-    }
-
-    /// Makes this channel's user the putter of a message that arrives for the queue manager `destination`. Only a sender of this
-    /// cluster may name the user of its reports, and a returning report keeps that user.
-    pub fn record_putter(
-        &self,
-        handle: &QueueManagerHandle,
-        destination: &str,
-        descriptor: &mut MessageDescriptor,
-        now: Timestamp,
-    ) {
-        if self.is_automatic {
+    /// Makes this channel's user the putter of a message that arrives, unless it keeps its own.
+    pub fn record_putter(&self, handle: &QueueManagerHandle, descriptor: &mut MessageDescriptor) {
+        let is_inside = !self.is_partner && self.sender.is_some();
+        if self.is_automatic || self.by_putter && is_inside {
             return;
+        }
+        if !is_inside {
+            (descriptor.properties).take_internal(InternalProperty::Arrival);
         }
         let objects = &handle.objects();
-        let properties = &mut descriptor.properties;
-        if self.is_partner || self.sender.is_none() {
-            properties.take_internal(InternalProperty::Arrival);
-        }
-        if self.is_partner || self.sender.is_none() || !records_decide(objects) {
-            properties.take_internal(InternalProperty::Putter);
-        } else if Putter::record_return(objects, destination, descriptor) {
-            return;
-        }
-        (descriptor.properties).take_internal(InternalProperty::NamedDestination);
-        let putter = match self.channel.putter(objects) {
-            Some(_) if self.by_context && self.user().administrator => {
-                let user = super::user_named(descriptor.user_identifier.trim_end());
-                Putter::new(objects, &user)
-            }
-            Some(putter) => putter,
-            None => return,
-        };
-        if self.is_partner {
-            putter.record_put(objects, descriptor, now);
+        let putter = if self.by_context && self.user().administrator {
+            Putter::new(objects, &message_user(descriptor))
         } else {
-            putter.record_relay(objects, descriptor, now);
-        }
+            self.channel.putter(objects)
+        };
+        putter.record_in(&mut descriptor.properties);
     }
 
-    /// A retry puts with the queue manager's authority, so the channel must be allowed to put to the origin that a record names.
+    /// A retry checks only the putter. So of the two users that this channel checks, the one whom it refuses becomes the putter of
+    /// the dead letter.
+    fn record_refused_user(&self, handle: &QueueManagerHandle, dead: &mut Put) {
+        let Ok(header) = DeadLetterHeader::read(&dead.header) else {
+            return;
+        };
+        let name = ObjectName::parse(&header.destination_queue, &header.destination_queue_manager);
+        let Some(name) = name
+            .ok()
+            .filter(|_| header.reason == ReasonCode::NOT_AUTHORIZED)
+        else {
+            return;
+        };
+        let refused = if !self.channel.could_open(handle, &name, &[Authority::Put]) {
+            self.channel.putter(&handle.objects())
+        } else if self.by_context
+            && !self
+                .message_asker(dead)
+                .could_open(handle, &name, &[Authority::Put])
+        {
+            Putter::new(&handle.objects(), &message_user(&dead.descriptor))
+        } else {
+            return;
+        };
+        refused.record_in(&mut dead.descriptor.properties);
+    }
+
+    fn message_asker(&self, put: &Put) -> Asker {
+        let (user, channel) = (message_user(&put.descriptor), &self.channel.application);
+        Asker::new(user, channel.clone(), Access::default(), None)
+    }
+
+    /// The retry of another queue manager's dead letter leaves unchecked, so the channel must be allowed to put to the origin that a record names.
     /// Otherwise the dead letter arrives, but only an operator can choose its target.
     fn check_origin(&self, handle: &QueueManagerHandle, put: &mut Put) {
         let record = put.descriptor.failure.as_ref();
@@ -230,10 +219,7 @@ impl ReceiverAuthority {
             });
         }
         let destination = (&name.queue, name.queue_manager.as_ref());
-        let message_user = self.by_context.then(|| {
-            let user = super::user_named(put.descriptor.user_identifier.trim_end());
-            Asker::new(user, String::new(), Access::default(), None)
-        });
+        let message_user = self.by_context.then(|| self.message_asker(put));
         let needs = needs_of_receiver(
             &objects,
             destination,

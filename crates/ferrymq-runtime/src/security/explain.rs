@@ -1,5 +1,6 @@
 //! `auth explain`: runs the admission checks for a hypothetical client, and finds the command that would let a failed check pass.
 
+mod arrival;
 mod destination;
 
 use std::collections::BTreeSet;
@@ -7,11 +8,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use ferrymq_authority::{
-    AddressPattern, PeerPattern, REST_PROFILE, describe_rule, opened, parse_distinguished_name,
-    takes_precedence,
+    AddressPattern, PeerPattern, REST_PROFILE, Refusal, User, describe_rule, entity_rights, opened,
+    parse_distinguished_name, rights, takes_precedence,
 };
 use ferrymq_objects::{
-    Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType, UserSource, quote,
+    Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType, Entity, QueueManager,
+    UserSource, quote,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
@@ -108,6 +110,12 @@ impl Explanation<'_> {
         }
         if let Some(model) = destination.model(&objects, self.dynamic_queues, amqp) {
             self.check_authority(&asker, &model, &wanted);
+        }
+        if let Destination::Queue(name) = &destination
+            && wanted.contains(&Authority::Put)
+            && self.steps.iter().all(|step| step.passed)
+        {
+            self.check_arrivals(&asker.user, name);
         }
         Ok(Some(principal.name.clone()))
     }
@@ -442,24 +450,9 @@ impl Explanation<'_> {
                 format!("{asked} for {} '{name}': {basis}", kind.type_word()),
             );
         };
-        let (kind, name) = &refusal.object;
-        let profile = if *kind == AuthorityObject::QueueManager {
-            String::new()
-        } else {
-            format!("PROFILE({}) ", quote(name))
-        };
-        // The new record hides the user's generic ones for this object, so it repeats what they grant.
-        let user = ferrymq_objects::Entity::Principal(asker.user.name.clone());
-        let (_, own) = ferrymq_authority::entity_rights(&objects, &user, *kind, name);
-        let all = &own | &refusal.missing;
         let remedy = match refusal.user.as_str() {
             "" => format!("ALTER {} MCAUSER('guest')", self.channel()),
-            user => format!(
-                "SET AUTHREC {profile}OBJTYPE({}) PRINCIPAL({}) AUTHADD({})",
-                kind.type_word(),
-                quote(user),
-                words(&all)
-            ),
+            _ => grant_command(&objects, &refusal),
         };
         self.fail("AUTHREC", refusal.to_string(), remedy);
     }
@@ -481,6 +474,26 @@ impl Explanation<'_> {
             remedy: remedy.into(),
         });
     }
+}
+
+/// The command that gives a user the authorities that it was refused.
+fn grant_command(objects: &QueueManager, refusal: &Refusal) -> String {
+    let (kind, name) = &refusal.object;
+    let profile = if *kind == AuthorityObject::QueueManager {
+        String::new()
+    } else {
+        format!("PROFILE({}) ", quote(name))
+    };
+    // The new record hides the user's generic ones for this object, so it repeats what they grant.
+    let user = Entity::Principal(refusal.user.clone());
+    let (_, listed) = entity_rights(objects, &user, *kind, name);
+    let own = &listed & &rights(objects, &User::of(&user), *kind, name);
+    format!(
+        "SET AUTHREC {profile}OBJTYPE({}) PRINCIPAL({}) AUTHADD({})",
+        kind.type_word(),
+        quote(&refusal.user),
+        words(&(&own | &refusal.missing))
+    )
 }
 
 /// The command that admits this client past a record. It adds a narrower record where it can, so that others stay blocked.

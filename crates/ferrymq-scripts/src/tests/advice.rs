@@ -1,141 +1,13 @@
 //! Warnings and suggestions.
 
-use ferrymq_mqsc::{parse, similar_queue};
+use ferrymq_mqsc::similar_queue;
 use ferrymq_types::QueueName;
 
 use super::Bench;
-use crate::exposure::exposures;
-use crate::{exposed_by, lost_access, newly_withheld};
+use crate::{lost_access, narrowed_grants, newly_withheld};
 
 fn grant(profile: &str, authorities: &str) -> String {
     format!("SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('Apps') AUTHADD({authorities})")
-}
-
-#[test]
-fn a_broad_profile_on_a_queue_of_others_messages_is_reported_until_its_remedy_runs() {
-    for profile in ["**", "A.**"] {
-        for (script, expected) in [
-            ("DEF QL(A.X) USAGE(XMITQ)", "transmission queue A.X"),
-            ("ALTER QL(A.OLD) USAGE(DLQ)", "dead-letter queue A.OLD"),
-            ("ALTER QMGR DEADQ(A.OLD)", "dead-letter queue A.OLD"),
-            ("DEF QM(M) BOQNAME(A.OLD)", "backout queue A.OLD"),
-            ("DEF QL(Q) BOQNAME(A.X);DEF QL(A.X)", "backout queue A.X"),
-            (
-                "DEF REDELIVERY('Q') DLQMODE(INDIVIDUAL) DLQPREFIX('A.');DEF QL(Q)",
-                "dead-letter queue A.Q",
-            ),
-        ] {
-            let mut bench = Bench::new();
-            let start = format!(
-                "{};{};DEF QL(A.OLD);DEF QL(A.PLAIN)",
-                grant("SYSTEM.**", "NONE"),
-                grant(profile, "GET,INQ")
-            );
-            let mut warnings = Vec::new();
-            for command in start.split(';').chain(script.split(';')) {
-                bench.must(command);
-                warnings.extend(exposed_by(
-                    bench.qm1(),
-                    &parse(command).unwrap().action().unwrap(),
-                ));
-            }
-            assert_eq!(warnings, exposures(bench.qm1()), "{script}");
-            assert_eq!(warnings.len(), 1, "{script}: {warnings:?}");
-            let (problem, remedy) = warnings[0].split_once("; close it with ").unwrap();
-            assert_eq!(
-                problem,
-                format!("PROFILE('{profile}') gives GROUP('Apps') GET on the {expected}")
-            );
-            bench.must(remedy);
-            assert_eq!(exposures(bench.qm1()), [""; 0]);
-        }
-    }
-}
-
-#[test]
-fn a_definition_that_bypasses_a_closed_queue_manager_is_reported_until_its_remedy_runs() {
-    let remote = "DEF QR(OUT) RNAME(IN) RQMNAME(BANK)";
-    let closed_remote = format!("{};{remote}", grant("OUT", "NONE"));
-    for (script, through) in [
-        (remote.to_owned(), "OUT"),
-        (format!("{remote} CLUSTER(C)"), "OUT"),
-        (format!("{remote} XMITQ(LATER)"), "OUT"),
-        (
-            format!("{};{remote};{}", grant("O*", "NONE"), grant("O*", "PUT")),
-            "OUT",
-        ),
-        (format!("{closed_remote};DEF QA(A) TARGET(OUT)"), "A"),
-        ("DEF QR(OTHER) RQMNAME(BANK)".to_owned(), "OTHER"),
-        (
-            format!("{closed_remote};DEF SUB(S) TOPICSTR('t') DEST(OUT)"),
-            "SUB('S')",
-        ),
-        (
-            "DEF SUB(S) TOPICSTR('t') DEST(IN) DESTQMGR(BANK)".to_owned(),
-            "SUB('S')",
-        ),
-    ] {
-        for authority in ["NONE", "PUT"] {
-            let mut bench = Bench::new();
-            for (profile, kind, authority) in [
-                ("SYSTEM.**", "QUEUE", "NONE"),
-                ("BANK", "QUEUE", "NONE"),
-                ("**", "QUEUE", "PUT"),
-                ("**", "RQMNAME", "PUT"),
-                ("SYSTEM.BASE.TOPIC", "TOPIC", "PUB"),
-                ("BANK", "RQMNAME", authority),
-            ] {
-                bench.must(&grant(profile, authority).replace("QUEUE", kind));
-            }
-            bench.must("DEF QL(BANK) USAGE(XMITQ)");
-            let mut warnings = Vec::new();
-            for command in script.split(';') {
-                bench.must(command);
-                let action = parse(command).unwrap().action().unwrap();
-                warnings.extend(exposed_by(bench.qm1(), &action));
-            }
-            assert_eq!(warnings, exposures(bench.qm1()), "{script}");
-            assert_eq!(warnings.len(), usize::from(authority == "NONE"), "{script}");
-            for warning in warnings {
-                let (problem, remedy) = warning.split_once(" close it with ").unwrap();
-                let route = format!("send through {through} to BANK,");
-                assert!(problem.contains(&route), "{problem}");
-                bench.must(remedy);
-                assert_eq!(exposures(bench.qm1()), [""; 0]);
-            }
-        }
-    }
-}
-
-#[test]
-fn closing_a_queue_manager_reports_only_the_denied_and_the_receivers_that_put_for_a_group() {
-    for (denied, expected) in [
-        ("PRINCIPAL('intern')", &[][..]),
-        ("GROUP('Apps')", &["GROUP('Apps')", "PRINCIPAL('mca')"]),
-    ] {
-        let mut bench = Bench::new();
-        bench.must("DEF QL(BANK) USAGE(XMITQ)");
-        bench.must("DEF QR(OUT) RNAME(IN) RQMNAME(BANK)");
-        bench.must(&grant("O*", "PUT"));
-        bench.must("SET AUTHREC PROFILE('O*') OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)");
-        bench.must("SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('mca') AUTHADD(SETALL)");
-        let close = format!("SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) {denied} AUTHADD(NONE)");
-        bench.must(&close);
-        let warnings = exposed_by(bench.qm1(), &parse(&close).unwrap().action().unwrap());
-        let mut named = Vec::from_iter(warnings.iter().map(|it| it.split(' ').nth(2).unwrap()));
-        named.sort_unstable();
-        assert_eq!(named, expected);
-    }
-}
-
-#[test]
-fn a_record_that_is_meant_for_the_queue_or_reaches_no_message_is_not_reported() {
-    for (profile, authorities) in [("DLQ.**", "GET"), ("DLQ.A", "GET"), ("**", "INQ,DSP")] {
-        let mut bench = Bench::new();
-        bench.must("DEF QL(DLQ.A) USAGE(DLQ)");
-        bench.must(&grant(profile, authorities));
-        assert_eq!(exposures(bench.qm1()), [""; 0], "{profile}");
-    }
 }
 
 #[test]
@@ -197,45 +69,6 @@ fn a_similar_queue_differs_in_case_or_by_one_typing_error() {
         );
         assert_eq!(found.map_or("", QueueName::as_str), expected, "{given}");
     }
-}
-
-#[test]
-fn a_change_of_authority_records_warns_of_the_queues_that_it_opens() {
-    let mut bench = Bench::new();
-    bench.must("DEF QL(BANK) USAGE(XMITQ)");
-    bench.must(&grant("SYSTEM.**", "NONE"));
-    for (command, count) in [
-        (grant("**", "INQ"), 0),
-        (grant("**", "GET"), 1),
-        (grant("ORDERS.**", "GET"), 0),
-        (grant("B*", "GET").replace("Apps", "Movers"), 0),
-        (grant("BANK", "NONE"), 0),
-        (
-            "DELETE AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('Apps')".to_owned(),
-            1,
-        ),
-        ("ALTER QMGR AUTHREC(DISABLED)".to_owned(), 0),
-        ("ALTER QMGR AUTHREC(ENABLED)".to_owned(), 1),
-    ] {
-        bench.must(&command);
-        let warnings = exposed_by(bench.qm1(), &parse(&command).unwrap().action().unwrap());
-        assert_eq!(warnings.len(), count, "{command}: {warnings:?}");
-        assert!(
-            warnings
-                .iter()
-                .all(|it| it.contains("GET on the transmission queue BANK;"))
-        );
-    }
-    let before = bench.qm1().clone();
-    for number in 0..12 {
-        bench.must(&format!("DEF QL(X{number}) USAGE(XMITQ)"));
-    }
-    let warnings = crate::newly_exposed(&before, bench.qm1());
-    assert!(warnings[0].contains("queue X0;"), "{warnings:?}");
-    assert_eq!(
-        warnings[10..],
-        ["and 2 more; `ferrymq config check` lists all"]
-    );
 }
 
 #[test]
@@ -322,10 +155,29 @@ fn regression_lost_access_includes_the_queues_that_a_policy_has_yet_to_create() 
 }
 
 #[test]
-fn regression_an_ordinary_queue_without_a_qualifier_makes_no_profile_broad() {
+fn a_grant_that_a_link_narrows_is_listed_until_its_command_runs() {
     let mut bench = Bench::new();
-    bench.must("DEF QL(DLQ)");
-    bench.must("DEF QL(DLQ.A) USAGE(DLQ)");
-    bench.must(&grant("DLQ.**", "GET"));
-    assert_eq!(exposures(bench.qm1()), [""; 0]);
+    for definition in [
+        "QL(SECRET) BOQNAME(FAILED)",
+        "QL(FAILED)",
+        "QA(PAY) TARGET(SECRET)",
+        "QL(BANK) USAGE(XMITQ)",
+        "QL(OPEN) BOQNAME(OPEN.BOQ)",
+        "QL(OPEN.BOQ)",
+    ] {
+        bench.must(&format!("DEF {definition}"));
+    }
+    for (profile, authorities) in [("**", "GET,PUT"), ("SYSTEM.**", "NONE"), ("SECRET", "PUT")] {
+        bench.must(&grant(profile, authorities));
+    }
+    let narrowed = narrowed_grants(bench.qm1());
+    let expected = [("GET,PUT", "BANK"), ("GET", "FAILED"), ("GET", "PAY")].map(|(lost, queue)| {
+        let command = grant(queue, "GET,PUT");
+        format!("PROFILE('**') no longer gives GROUP('Apps') {lost} on {queue}; to keep that, run {command}")
+    });
+    assert_eq!(narrowed, expected);
+    for line in narrowed {
+        bench.must(line.split_once(", run ").unwrap().1);
+    }
+    assert_eq!(narrowed_grants(bench.qm1()), [""; 0]);
 }

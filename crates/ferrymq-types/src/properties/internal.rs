@@ -16,7 +16,7 @@ pub enum InternalProperty {
     Destination,
     /// The user with whose authority the message was put. It stays after the message has arrived.
     Putter,
-    /// The destination that this user named, and when the authority for it was checked.
+    /// Release 0.3.0 stored and sent it. It is ignored.
     NamedDestination,
     /// See [`Properties::has_arrived`].
     Arrival,

@@ -11,7 +11,7 @@ use ferrymq_mqsc::export_portable;
 use ferrymq_operations::Operations as _;
 use ferrymq_scripts::{
     Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, lost_access,
-    newly_exposed, propose, read_script, refused_publications, risks,
+    propose, read_script, refused_publications, risks,
 };
 use serde::Serialize;
 
@@ -298,14 +298,6 @@ async fn planned(
                 "warning: a record keeps more than the file gives it; only --prune makes this change: {}",
                 change.join(" ")
             ));
-        }
-        let mut after = now.clone();
-        for statement in proposal.changes.iter().flat_map(Change::statements) {
-            // A command that is refused exposes nothing.
-            drop(after.make_true(&statement));
-        }
-        for exposure in newly_exposed(now.queue_manager(), after.queue_manager()) {
-            output.remark(&format!("warning: {exposure}"));
         }
         return Ok((connected, now, proposal.changes, version));
     }

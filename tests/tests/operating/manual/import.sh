@@ -17,7 +17,6 @@ printed "warning: $(inherited HR.OPEN)"
 ferrymq config export >before
 import HR.CLOSED -q && exit 1
 printed "$(inherited HR.CLOSED)"
-printed "PRINCIPAL('ferrymq-mca') AUTHRMV(PUT)"
 import HR.CLOSED -o json && exit 1
 jq -r .error.message ~/out | grep -F "$(inherited HR.CLOSED)"
 ferrymq config export | diff before -

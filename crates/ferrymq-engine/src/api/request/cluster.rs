@@ -14,8 +14,8 @@ use crate::api::class::Class::{self, Change, Query};
 use crate::api::{self, HandleId, Presence, SubscriptionExport};
 
 requests! {
-    /// Records the definitions of the other members.
-    SetMembers(Vec<Arc<QueueManager>>) -> Done, |_| Change;
+    /// Records the definitions of the other queue managers of the cluster.
+    SetOthers(Vec<Arc<QueueManager>>) -> Done, |_| Change;
 
     /// Records the names of the deleted queue managers, and discards the publications that wait for them.
     SetDeleted(BTreeSet<QueueManagerName>) -> Done, |_| Change;

@@ -151,7 +151,7 @@ request_enum! {
     DeadLetterStatistics Alerts RuleHits AffectedBy TakeOverdue RetrySources
     UndoSources MovePage ResumeOperation Import PlanJob ControlJob Jobs
     // cluster.rs
-    SetMembers SetDeleted WatchPresence SetPresence DrainAll PauseMoves ArrivedAfter MoveCounts
+    SetOthers SetDeleted WatchPresence SetPresence DrainAll PauseMoves ArrivedAfter MoveCounts
     RenameHiddenQueues SetHomes HomeUse Flush FlushPaused SendQueue ProvideQueue ListCommits
     AdoptCommits WatchTopics MakePromise TrustPromise WithdrawPromise ExpectSubscription Unexchanged
     ListRetained SendRetained Exchanged FindRetained CheckRoom CheckRoomFor TermsOf

@@ -22,10 +22,9 @@ use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
-use crate::handlers::routing::{Checked, LastCheck, Report, routing_handler, set_reply_to};
+use crate::handlers::routing::{Checked, Report, routing_handler, set_reply_to};
 use crate::journal::{Detail, Journal, Note};
 use crate::queues::Queues;
-use crate::redefinitions::Since;
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -341,15 +340,6 @@ impl Copies {
     }
 }
 
-/// The authority check that covers the destination of a subscription's copies.
-const fn last_check(subscription: &Subscription) -> LastCheck {
-    match (subscription.is_to_chosen_queue(), &subscription.putter) {
-        (false, _) => LastCheck::ForTopic,
-        (true, Some(_)) => LastCheck::Earlier(Since::around(subscription.created)),
-        (true, None) => LastCheck::Earlier(Since::exactly(subscription.created)),
-    }
-}
-
 impl CopyHandler<'_> {
     /// Addresses the copy of a subscription: to its queue, else, if the topic allows that, to the dead-letter queue.
     pub(crate) fn address_copy(
@@ -369,7 +359,7 @@ impl CopyHandler<'_> {
         }
         let mut message = publication.copy_for(subscription)?;
         if let Some(subscriber) = subscription.chooser(self.catalog) {
-            subscriber.record_as_subscriber(&mut message.descriptor);
+            subscriber.record_as_chooser(&mut message.descriptor);
         }
         let name = subscription.destination();
         self.address(
@@ -429,11 +419,13 @@ impl CopyHandler<'_> {
             is_accepted: copies.is_accepted,
             ..Wish::default()
         };
-        let last = (
-            &message.descriptor,
-            subscription.map_or(LastCheck::NotNeeded, last_check),
-        );
-        let route = routing_handler!(self).route(&qmgr, (name, &wish), last, step.now)?;
+        let route = routing_handler!(self).resolve_route(&qmgr, name, &wish)?;
+        // A definition, or the queue manager, chose the queue of any other copy.
+        if subscription.is_some_and(Subscription::is_to_chosen_queue)
+            && !self.catalog.may_arrive(&message.descriptor, name)
+        {
+            return Err(Failure::of(ReasonCode::NOT_AUTHORIZED, &name.queue));
+        }
         let mut put = Put::passing_on(message, name.clone());
         if subscription.is_some_and(|it| it.terms.priority == PublicationPriority::AsQueueDefined) {
             put.priority = None;

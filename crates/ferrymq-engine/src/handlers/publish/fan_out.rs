@@ -147,6 +147,7 @@ impl CopyHandler<'_> {
                     publication.topic.as_str(),
                     step.now,
                 )
+                || subscription.is_revoked(self.catalog, self.topics.tree())
             {
                 continue;
             }

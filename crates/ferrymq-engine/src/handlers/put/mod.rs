@@ -1,14 +1,15 @@
 //! Putting: resolve, check, number, and either wait for the unit of work or be journaled at once.
 
+mod authority;
 mod context;
 mod late_reply;
 mod placement;
 mod room;
-mod topic_alias;
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use ferrymq_authority::Putter;
 use ferrymq_objects::Target;
 use ferrymq_types::{
     Change, DeadLetterHeader, Message, MessageDescriptor, ObjectId, Persistence, Position,
@@ -22,15 +23,12 @@ use crate::api::{
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
 use crate::channels::Channels;
-use crate::connections::Connections;
 use crate::dead_letters::{embedded_header, note_refusal, record_channel};
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
-use crate::handlers::routing::{LastCheck, Report, routing_handler};
+use crate::handlers::routing::{Report, routing_handler};
 use crate::queues::Known;
-use crate::redefinitions::{Since, has_putter};
-use crate::routes::Wish;
 use placement::Pin;
 
 pub(crate) use context::set_context;
@@ -100,19 +98,19 @@ impl PutHandler<'_> {
         if wish.has_travelled && self.is_from_member(connection) {
             wish.is_accepted = true;
         }
-        let last = (&put.descriptor, last_check(&put.descriptor, &wish));
-        let mut route = routing_handler!(self).route(&qmgr, (&name, &wish), last, step.now);
+        let mut route = routing_handler!(self).resolve_route(&qmgr, &name, &wish);
         // The member that the handle was bound to has left. Frameworks cache JMS producers, and never open them again.
         if matches!(&route, Err(why) if why.reason == ReasonCode::OBJECT_CHANGED)
             && self.connections.is_jms(connection)
         {
             wish.place = None;
-            route = routing_handler!(self).route(&qmgr, (&name, &wish), last, step.now);
+            route = routing_handler!(self).resolve_route(&qmgr, &name, &wish);
         }
         let mut route = match route {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
+        self.check_putter(connection, &put, &name, &route)?;
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
@@ -303,21 +301,10 @@ impl PutHandler<'_> {
     }
 }
 
-fn last_check(descriptor: &MessageDescriptor, wish: &Wish) -> LastCheck {
-    match wish.opened {
-        Some((time, queue)) => LastCheck::AtOpen(time, queue),
-        None if !wish.is_accepted => LastCheck::Now,
-        // Another member's message records its check, if it needs one. An earlier release recorded none for a failed message.
-        None if has_putter(descriptor) || descriptor.failure.is_some() => LastCheck::NotNeeded,
-        None => LastCheck::Earlier(Since::exactly(descriptor.put_time)),
-    }
-}
-
 /// Separates the MQDLH of a put from its body, so that the message is grouped, matched and retried like any other dead letter.
 pub(crate) fn recognise_dead_letter(
     catalog: &Catalog,
     channels: &Channels,
-    connections: &Connections,
     connection: ConnectionId,
     put: &mut Put,
 ) {
@@ -342,10 +329,9 @@ pub(crate) fn recognise_dead_letter(
             .properties
             .take_destination(header.destination_queue);
         record_channel(catalog, descriptor, &put.header, &queue, channel);
-        if let (Some(record), Some(user)) =
-            (&mut put.descriptor.failure, connections.user(connection))
-        {
-            note_refusal(record, put.descriptor.message_type, &receiver.row, user);
+        let putter = Putter::of(descriptor);
+        if let Some(record) = &mut descriptor.failure {
+            note_refusal(record, channel, &putter);
             catalog.complete_record_names(record);
         }
     }

@@ -64,7 +64,7 @@ impl PutHandler<'_> {
             && let Some(way) = self.queues.get(target.transmission_queue)
             && let Some(Queue::Local(way)) = qmgr.queues.get(way.name())
         {
-            route.redirect(way, target.queue_manager, now);
+            route.redirect(way, target.queue_manager);
             return Ok(true);
         }
         Ok(false)

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{ClusterMember, QueueManager};
+use ferrymq_objects::{ClusterMember, DefinitionType, Queue, QueueManager};
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
     FailureRecord, Message, ObjectId, Persistence, Placement, Position, QueueManagerName,
@@ -19,7 +19,6 @@ use crate::catalog::{Catalog, ID_BIT};
 use crate::entry::{Member, ROW_BYTES};
 use crate::handlers::commit::commit_handler;
 use crate::limits::MOVE_STALL;
-use crate::redefinitions::{Since, is_closed};
 use crate::redistribution::Wish;
 use crate::redistribution::transit::DeliveryState;
 
@@ -104,11 +103,13 @@ impl RedistributeHandler<'_> {
         let is_uniform = |m: &Arc<ClusterMember>| {
             m.is_local && m.cluster == cluster && *m.channel_name() == receiver.row.channel
         };
-        let since = Since::recorded(&put.descriptor.properties, &name.queue);
+        // The instances of one queue need no check, but this member may have a queue of its own by that name now.
+        let is_own = matches!(qmgr.queue(&name.queue), Some(Queue::Local(it))
+            if it.definition_type == DefinitionType::Predefined && !it.base.is_shared());
         let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
             && qmgr.clusters.members.iter().any(is_uniform)
             && qmgr.clusters.ways.contains_key(&receiver.row.sender_name)
-            && !is_closed(self.catalog, &put.descriptor, name, since);
+            && (!is_own || self.catalog.may_arrive(&put.descriptor, name));
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
         Some((put.syncpoint?, queue, receiver.row.sender_name.clone()))
     }

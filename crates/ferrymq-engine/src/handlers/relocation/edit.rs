@@ -1,16 +1,15 @@
 //! Replaces a message with an operator's edited version.
 
-use ferrymq_authority::{Putter, clear_admitted_topics};
+use ferrymq_authority::Putter;
 use ferrymq_types::{AccountReason, Message, MessageDescriptor, ReasonCode};
 
 use super::redrive::{Moving, Order};
 use super::{Plan, RelocationHandler};
 use crate::api::{Edited, Step};
 use crate::handlers::publish::Copies;
-use crate::handlers::routing::{Destination, Report, admit_shared_topic, with_transmission_header};
+use crate::handlers::routing::{Destination, Report, with_transmission_header};
 use crate::journal::{Detail, Note};
 use crate::queues::mark_arrival;
-use crate::redefinitions::{Since, record_destination, record_return};
 
 /// The edited version, checked against its target.
 enum Replacement {
@@ -108,9 +107,10 @@ impl RelocationHandler<'_> {
             putter.record_in(&mut message.descriptor.properties);
         }
         self.carry_arrival((moving.queue, &moving.row), &mut message.descriptor);
-        // The original decides the topic, so an edited property cannot reach another one.
-        clear_admitted_topics(&mut message.descriptor.properties);
         if let Some(to) = self.topic_of_retry(moving, edited.to.as_ref(), plan)? {
+            if edited.to.is_some() {
+                self.record_chooser(&mut message.descriptor, plan);
+            }
             let copies = self.address_retry(step, moving, (&to, message), order, plan)?;
             return Ok((name.to_string(), Replacement::Publication(copies)));
         }
@@ -128,14 +128,10 @@ impl RelocationHandler<'_> {
         message.descriptor.persistence = moving.entry.persistence_on(&queue);
         let mut target = queue.base.name.to_string();
         if let Some((queue, there)) = &remote {
-            let since = Since::exactly(step.now);
-            record_destination(self.catalog, &mut message.descriptor, queue, since);
-            if edited.to.is_none() {
-                moving.mark_return(&mut message.descriptor);
-                record_return(&mut message.descriptor, queue);
+            match edited.to {
+                Some(_) => self.record_chooser(&mut message.descriptor, plan),
+                None => moving.mark_return(&mut message.descriptor),
             }
-            let properties = &mut message.descriptor.properties;
-            admit_shared_topic(self.catalog, (queue, there), properties)?;
             let names = (queue, Some(there));
             message = with_transmission_header(
                 self.catalog,

@@ -12,7 +12,6 @@ use crate::api::Step;
 use crate::entry::Entry;
 use crate::handlers::routing::with_transmission_header;
 use crate::queues::Watched;
-use crate::redefinitions::{Since, record_destination};
 use crate::redistribution::transit;
 use crate::topics::is_managed;
 
@@ -64,7 +63,6 @@ impl RelocationHandler<'_> {
             sent.record_expiry();
             sent.expires_at = None;
         }
-        record_destination(self.catalog, &mut sent, name, Since::exactly(step.now));
         let names = (name, Some(member));
         let wrapped =
             with_transmission_header(self.catalog, sent, &row.header, Bytes::new(), names, step);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrymq_authority::{Putter, records_decide};
 use ferrymq_deadletter::cause_hash;
 use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{
@@ -16,12 +17,11 @@ use ferrymq_types::{
 use super::{Moved, Plan, RelocationHandler};
 use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
-    Origin, check_retry, check_subscriber, dead_letter_header, failed_on_foreign_route,
-    is_route_ambiguous, origin_of, with_header, without_header,
+    Origin, dead_letter_header, failed_on_foreign_route, is_route_ambiguous, may_retry, origin_of,
+    with_header, without_header,
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
-use crate::redefinitions::record_return;
 use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
@@ -150,7 +150,7 @@ impl RelocationHandler<'_> {
             }
             MoveTo::Edited(edited) => self.plan_edited(step, moving, edited, &order, plan),
             MoveTo::Queue(name) => match self.topic_of_retry(&moving, Some(name), plan)? {
-                Some(to) => self.plan_republish(step, &moving, &to, &order, plan),
+                Some(to) => self.plan_republish(step, &moving, (&to, true), &order, plan),
                 None => self.plan_send(step, moving, (name, None), &order, plan),
             },
             MoveTo::Forward {
@@ -228,7 +228,7 @@ impl RelocationHandler<'_> {
         if !order.header
             && let Some(to) = self.topic_of_retry(&moving, None, plan)?
         {
-            return self.plan_republish(step, &moving, &to, order, plan);
+            return self.plan_republish(step, &moving, (&to, false), order, plan);
         }
         let destination = self.resolve_origin(&moving, (name, queue_manager), plan)?;
         self.plan_send_to(step, moving, (name, &destination), true, order, plan)
@@ -269,14 +269,27 @@ impl RelocationHandler<'_> {
 
     /// Whether a dead letter may go to its origin although nobody has named that queue.
     pub(super) fn check_return(&self, moving: &Moving, plan: &mut Plan) -> Result<(), ReasonCode> {
-        let (catalog, row) = (&*self.catalog, &moving.row);
-        check_retry(catalog, self.topics, row, &moving.origin)
-            .and_then(|()| check_subscriber(catalog, self.topics, row, &moving.origin))
-            .inspect_err(|_| {
-                let origin = moving.origin.queue.as_ref();
-                plan.operation
-                    .set_target(origin.map(ToString::to_string).unwrap_or_default());
-            })
+        if may_retry(self.catalog, self.topics, &moving.row, &moving.origin) {
+            return Ok(());
+        }
+        let origin = moving.origin.queue.as_ref();
+        plan.operation
+            .set_target(origin.map(ToString::to_string).unwrap_or_default());
+        Err(ReasonCode::NOT_AUTHORIZED)
+    }
+
+    /// Makes whoever named the target the putter of a message that another queue manager will check: the operator, or for a rule the
+    /// queue manager. That one does not check a dead letter with a record.
+    pub(super) fn record_chooser(&self, descriptor: &mut MessageDescriptor, plan: &Plan) {
+        let has_record = (descriptor.failure.as_deref()).is_some_and(|it| it.current.is_some());
+        if !has_record
+            && (records_decide(self.catalog.qmgr())
+                || Putter::recorded(&descriptor.properties).is_some())
+        {
+            let operator = plan.operation.putter.clone();
+            let chooser = operator.unwrap_or_else(Putter::queue_manager);
+            chooser.record_as_chooser(descriptor);
+        }
     }
 
     /// Plans that a delayed message is delivered at once. It keeps its place and its backout count.
@@ -404,10 +417,10 @@ impl RelocationHandler<'_> {
             let from = (moving.queue, &*moving.row);
             self.arrival_report(step, from, (target.base.id, order.dry_run), arrived, plan)?
         };
-        let mut message = on_its_way(self.catalog, step, destination, message);
-        if let Some((queue, _)) = destination.remote.as_ref().filter(|_| is_return) {
-            record_return(&mut message.0, queue);
+        if destination.remote.is_some() && !is_return {
+            self.record_chooser(&mut message.0, plan);
         }
+        let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;
         self.plan_report(report, plan);
         plan.schedule_last_arrival(due.filter(|_| !order.dry_run), is_persistent);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ferrymq_authority::clear_admitted_topics;
 use ferrymq_objects::RETAINED_QUEUE;
 use ferrymq_types::{Message, MessageDescriptor, MessageRow, QueueName, ReasonCode, Timestamp};
 
@@ -11,13 +10,14 @@ use super::redrive::{Moving, Order, Way};
 use super::{Plan, RelocationHandler};
 use crate::api::{State, Step};
 use crate::catalog::Catalog;
-use crate::dead_letters::{Origin, check_publication, failed_on_foreign_route};
+use crate::dead_letters::{Origin, failed_on_foreign_route};
 use crate::entry::{new_entry, row_of};
 use crate::handlers::messages::message_handler;
 use crate::handlers::publish::{Copies, Publication, Room, copy_handler, is_retained_there};
 use crate::jobs::Fate;
 use crate::journal::{Detail, PUBLISHED};
 use crate::limits::MOVE_BYTES_MAX;
+use crate::migrate;
 use crate::topics::{PublishedTo, topic_of_arrival};
 
 /// The topic of this queue manager for which a dead letter was meant.
@@ -60,7 +60,6 @@ impl RelocationHandler<'_> {
         if failed_on_foreign_route(self.catalog.qmgr(), row) {
             return Err(ReasonCode::UNKNOWN_XMIT_Q);
         }
-        check_publication(self.catalog, self.topics, row, origin)?;
         Ok(Some(to))
     }
 
@@ -69,11 +68,14 @@ impl RelocationHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         moving: &Moving,
-        to: &PublishedTo,
+        (to, is_named): (&PublishedTo, bool),
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let (descriptor, header) = self.as_put(moving, order, step.now);
+        let (mut descriptor, header) = self.as_put(moving, order, step.now);
+        if is_named {
+            self.record_chooser(&mut descriptor, plan);
+        }
         let body = moving.body().ok_or(ReasonCode::OBJECT_DAMAGED)?;
         let message = Message {
             descriptor,
@@ -120,7 +122,7 @@ impl RelocationHandler<'_> {
         if let Some(record) = &mut message.descriptor.failure {
             record.sent = None;
         }
-        clear_admitted_topics(&mut message.descriptor.properties);
+        migrate::remove_admitted_topics(&mut message.descriptor.properties);
         let retain = self.is_retained_by_retry(to, &moving.row.descriptor);
         // A dry run does not create the queue.
         let has_queue =

@@ -11,7 +11,6 @@ use ferrymq_types::{
 use super::{Moved, Plan, RelocationHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::handlers::availability::availability_handler;
-use crate::redefinitions::{Since, is_closed};
 use crate::routes::{NOT_FIXED, Pass, Wish};
 use crate::topics::PUBLICATIONS;
 
@@ -158,8 +157,10 @@ impl RelocationHandler<'_> {
         if found.path.iter().any(|q| q.base().put == Enabled::No) {
             return None;
         }
-        let since = Since::recorded(&row.descriptor.properties, &name.queue);
-        if is_closed(self.catalog, &row.descriptor, &name, since) {
+        // Otherwise its receiver decides.
+        if matches!(found.target, Target::Local(_))
+            && !self.catalog.may_arrive(&row.descriptor, &name)
+        {
             return None;
         }
         properties.clear_transit();

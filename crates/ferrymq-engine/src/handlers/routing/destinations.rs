@@ -9,12 +9,11 @@ use ferrymq_types::{
     QueueManagerName, QueueName, ReasonCode, TransmissionHeader,
 };
 
-use super::{RoutingHandler, admit_shared_topic, with_transmission_header};
+use super::{RoutingHandler, with_transmission_header};
 use crate::api::{ObjectName, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
 use crate::dead_letters::{mark_local_failure, record_header, record_long_destination};
-use crate::redefinitions::{Since, record_destination, record_refusal};
 use crate::routes::Wish;
 
 /// A queue that takes a message: a local one, or the transmission queue on the way to another queue manager.
@@ -91,7 +90,6 @@ impl RoutingHandler<'_> {
             &mut message.descriptor,
             self.catalog.qmgr().attributes.name.as_str(),
         );
-        record_refusal(self.catalog, descriptor, reason);
         message.header = DeadLetterHeader::wrap(
             descriptor,
             &message.header,
@@ -234,8 +232,7 @@ pub(crate) fn on_way_as_dead(
     on_its_way(catalog, step, way, (descriptor, header))
 }
 
-/// A message as it is on its way: behind a transmission header, if that leads to another queue manager. A member checks the putter
-/// if the queue is redefined before the message arrives.
+/// A message as it is on its way: behind a transmission header, if that leads to another queue manager.
 pub(crate) fn on_its_way(
     catalog: &Catalog,
     step: &Step<'_>,
@@ -247,10 +244,6 @@ pub(crate) fn on_its_way(
     };
     let me = &catalog.qmgr().attributes.name;
     let header = mark_local_failure(me, &mut descriptor, header);
-    // Without room for the topic, the other member dead-letters the message.
-    admit_shared_topic(catalog, (queue, queue_manager), &mut descriptor.properties)
-        .unwrap_or_default();
-    record_destination(catalog, &mut descriptor, queue, Since::exactly(step.now));
     let names = (queue, Some(queue_manager));
     let wrapped = with_transmission_header(catalog, descriptor, &header, Bytes::new(), names, step);
     (wrapped.descriptor, wrapped.header)

@@ -1,26 +1,17 @@
 //! Routes between the members of a uniform cluster. The member where a message is put decides, and the other one takes it.
 
-use ferrymq_authority::{admit_topics, topic_of_alias};
-use ferrymq_objects::{Enabled, LocalQueue};
-use ferrymq_types::{Properties, QueueManagerName, QueueName, ReasonCode, Timestamp};
+use ferrymq_objects::{DefinitionType, Enabled, LocalQueue, Queue};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::{Route, RoutingHandler};
 use crate::api::Failure;
-use crate::catalog::Catalog;
 use crate::limits::OVERFILL_MAX;
-use crate::redefinitions::{Since, is_shared};
 
-/// Admits a message that is retried or moved for the topic of a shared alias on another member. Its authority was checked for that
-/// topic, but not for an alias that only the other member has.
-pub(crate) fn admit_shared_topic(
-    catalog: &Catalog,
-    (queue, member): (&QueueName, &QueueManagerName),
-    properties: &mut Properties,
-) -> Result<(), ReasonCode> {
-    let topic = catalog
-        .homes()
-        .and_then(|_| topic_of_alias(catalog.qmgr(), (queue, Some(member))));
-    topic.map_or(Ok(()), |topic| admit_topics(properties, &[topic]))
+/// Whether every member of the uniform cluster has this definition.
+pub(super) fn is_shared(queue: &Queue) -> bool {
+    let is_dynamic =
+        matches!(queue, Queue::Local(it) if it.definition_type != DefinitionType::Predefined);
+    queue.base().is_shared() && !is_dynamic
 }
 
 impl<'a> Route<'a> {
@@ -29,9 +20,7 @@ impl<'a> Route<'a> {
         &mut self,
         transmission_queue: &'a LocalQueue,
         member: QueueManagerName,
-        now: Timestamp,
     ) {
-        self.since = Some(Since::exactly(now));
         self.remote = Some((self.queue.base.name.clone(), member));
         (self.queue, self.is_fixed) = (transmission_queue, true);
     }

@@ -1,6 +1,5 @@
 //! Resolves where a message goes and checks that the queue accepts it. Nothing is put here.
 
-mod authority;
 mod destinations;
 mod members;
 mod reports;
@@ -8,7 +7,6 @@ mod reports;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_authority::clear_admitted_topics;
 use ferrymq_objects::{DefinitionType, Enabled, LocalQueue, Queue, QueueManager, Target};
 use ferrymq_types::{
     AMQP_PROPERTY, CHANNEL_HOPS_MAX, ChannelName, CorrelationId, HomeState, Message,
@@ -18,14 +16,12 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Failure, ObjectName, Put, PutDone, Step};
-use crate::catalog::Catalog;
-use crate::redefinitions::{Since, is_shared, presume_putter, record_destination};
+use crate::catalog::{Catalog, presume_putter};
 use crate::routes::{NOT_FIXED, Resolved, Wish};
 use crate::topics::is_managed;
 
-pub(crate) use authority::LastCheck;
 pub(crate) use destinations::{Destination, on_its_way, on_way_as_dead};
-pub(crate) use members::admit_shared_topic;
+use members::is_shared;
 pub use reports::{REPORT_DATA_LENGTH, report_about};
 pub(crate) use reports::{Report, beside_original, report_bytes_max};
 
@@ -62,8 +58,6 @@ pub(crate) struct Route<'a> {
     is_accepted: bool,
     /// It is a report's, which a full disk does not refuse.
     is_of_report: bool,
-    /// The next member checks the putter if the destination has been redefined since then.
-    since: Option<Since>,
 }
 
 impl<'a> Route<'a> {
@@ -87,8 +81,12 @@ impl<'a> Route<'a> {
             cap_expiry: queue.base.cap_expiry,
             is_accepted: wish.is_accepted,
             is_of_report: false,
-            since: None,
         })
+    }
+
+    /// Whether it ends on this local queue.
+    pub(crate) fn ends_on(&self, queue: ObjectId) -> bool {
+        self.remote.is_none() && self.queue.base.id == queue
     }
 
     /// A put that states no persistence follows `DEFPSIST`, except to a temporary queue.
@@ -113,7 +111,7 @@ impl<'a> Route<'a> {
 }
 
 impl RoutingHandler<'_> {
-    /// Where a message without a putter leads.
+    /// Where a name leads.
     pub(crate) fn resolve_route<'a>(
         &mut self,
         qmgr: &'a QueueManager,
@@ -173,7 +171,6 @@ impl RoutingHandler<'_> {
             cap_expiry: caps.min(),
             is_accepted: wish.is_accepted,
             is_of_report: false,
-            since: None,
             default_priority: first.default_priority,
             default_persistence: first.default_persistence,
             is_fixed: wish.is_fixed || !is_balanced,
@@ -224,10 +221,6 @@ impl RoutingHandler<'_> {
         check_descriptor(&descriptor)?;
         // A receiver may dead-letter a moving message.
         descriptor.properties.clear_transit();
-        if route.remote.is_none() && put.header.is_empty() {
-            // Only a dead letter still needs them, for its retry.
-            clear_admitted_topics(&mut descriptor.properties);
-        }
         if self.catalog.is_fallback(queue.base.id) {
             return Err(Failure::of(ReasonCode::PUT_INHIBITED, &queue.base.name));
         }
@@ -317,9 +310,6 @@ impl RoutingHandler<'_> {
             resolved_queue: String::new(),
             resolved_queue_manager: String::new(),
         };
-        if let Some(((queue, _), since)) = route.remote.as_ref().zip(route.since) {
-            record_destination(self.catalog, &mut descriptor, queue, since);
-        }
         let message = match &route.remote {
             None => Message {
                 descriptor,
@@ -403,7 +393,7 @@ pub(crate) fn with_transmission_header(
     // The dead letter of a publication from 0.2.0 has no reply-to queue manager, and the receiver would fill in its own name.
     set_reply_to(catalog, &mut descriptor);
     let mut outer = descriptor.clone();
-    presume_putter(catalog, &mut outer);
+    presume_putter(catalog.qmgr(), &mut outer);
     outer.properties.set_destination(queue);
     if outer.put_queue_manager.is_none() {
         outer.put_queue_manager = Some(catalog.qmgr().attributes.name.clone());

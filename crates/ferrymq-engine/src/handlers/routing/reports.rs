@@ -6,20 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ferrymq_authority::Putter;
 use ferrymq_types::{
     AccountReason, ApplicationType, CorrelationId, InternalProperty, Message, MessageDescriptor,
     MessageId, MessageType, ObjectId, Persistence, ReasonCode, ReportOptions, RequestedReport,
     Timestamp, TransmissionHeader,
 };
 
-use super::{Checked, LastCheck, RoutingHandler};
+use super::{Checked, RoutingHandler};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
 use crate::queues::{mark_arrival, unreported_arrival};
-use crate::redefinitions::{Since, record_report};
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -96,7 +96,9 @@ pub fn report_about(
     descriptor.properties.remove_destination();
     descriptor.properties.clear_transit();
     (descriptor.properties).take_internal(InternalProperty::Arrival);
-    record_report(from, &mut descriptor);
+    if let Some(putter) = Putter::recorded(&from.properties) {
+        putter.for_reports().record_in(&mut descriptor.properties);
+    }
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
         descriptor.encoding = described.encoding;
@@ -242,8 +244,7 @@ impl RoutingHandler<'_> {
             original.descriptor.reply_to_queue.as_str(),
             original.descriptor.reply_to_queue_manager.as_str(),
         );
-        let since = Since::for_reports(&original.descriptor);
-        let refusal = match self.report_to(step, &message, (queue, queue_manager), since) {
+        let refusal = match self.report_to(step, &message, (queue, queue_manager)) {
             Ok(checked) => return Some(checked),
             Err(reason) => reason,
         };
@@ -273,13 +274,14 @@ impl RoutingHandler<'_> {
         step: &mut Step<'_>,
         message: &Message,
         (queue, queue_manager): (&str, &str),
-        since: Since,
     ) -> Result<Report, ReasonCode> {
         let name = ObjectName::parse(queue, queue_manager)?;
         let qmgr = Arc::clone(self.catalog.qmgr());
-        let last = (&message.descriptor, LastCheck::Earlier(since));
-        let route = self.route(&qmgr, (&name, &Wish::default()), last, step.now);
+        let route = self.resolve_route(&qmgr, &name, &Wish::default());
         let mut route = route.map_err(|failure| failure.reason)?;
+        if !self.catalog.may_arrive(&message.descriptor, &name) {
+            return Err(ReasonCode::NOT_AUTHORIZED);
+        }
         route.is_of_report = true;
         let checked = self.check_put(step, Put::passing_on(message, name), &route);
         let Checked { queue, message, .. } = checked.map_err(|failure| failure.reason)?;

@@ -116,7 +116,7 @@ impl SubscriptionHandler<'_> {
             None if wanted.create => {
                 let (number, mut new) =
                     self.new_subscription(step, connection, &mut wanted, None)?;
-                new.putter = putter.filter(|_| new.is_to_chosen_queue());
+                new.putter = putter.filter(|_| new.needs_owner());
                 (number, self.add_subscription(step, number, new)?)
             }
             None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),

@@ -1,7 +1,8 @@
 //! Undo state and refusals are stored with the message.
 
+use ferrymq_authority::Putter;
 use ferrymq_objects::{AuthorityChecks, ObjectKind};
-use ferrymq_types::{Message, MessageType, QueueManagerId, Refusal};
+use ferrymq_types::{Message, QueueManagerId, Refusal};
 
 use super::exact_undo::{PURGE, ask, operate, undo};
 use super::moves::request;
@@ -45,6 +46,7 @@ fn refused(user: &str) -> World {
     bind_as(&mut w, user);
     let mut message = put("DLQ", "x");
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::NOT_AUTHORIZED);
+    Putter::from_name(user).record_in(&mut descriptor.properties);
     message.header =
         DeadLetterHeader::wrap(descriptor, &message.header, reason, "A", "QM1", "IN", w.now);
     w.done_put(C2, message);
@@ -53,39 +55,6 @@ fn refused(user: &str) -> World {
 
 fn refusal(w: &mut World, queue: &str) -> Option<Refusal> {
     record(w, queue).details.refusal
-}
-
-#[test]
-fn only_a_report_that_was_allowed_to_return_to_the_sender_is_marked() {
-    for kind in [MessageType::REPORT, MessageType::DATAGRAM] {
-        for at in ["QM0", "QM1", "BANK"] {
-            for reason in [ReasonCode::Q_FULL, ReasonCode::NOT_AUTHORIZED] {
-                let w = &mut guarded();
-                bind_as(w, "mca");
-                let mut message = put("DLQ", "x");
-                let descriptor = &mut message.descriptor;
-                descriptor.message_type = kind;
-                descriptor.put_application_name = "IN".into();
-                message.header = DeadLetterHeader::wrap(
-                    descriptor,
-                    &message.header,
-                    reason,
-                    "A",
-                    at,
-                    "IN",
-                    w.now,
-                );
-                w.done_put(C2, message);
-                let is_exempt =
-                    (kind, at, reason) == (MessageType::REPORT, "QM0", ReasonCode::Q_FULL);
-                assert_eq!(
-                    refusal(w, "DLQ").unwrap().is_returning_report,
-                    is_exempt,
-                    "{kind:?} {at} {reason}"
-                );
-            }
-        }
-    }
 }
 
 #[test]
@@ -123,6 +92,7 @@ fn an_import_keeps_the_refusal_and_a_retry_then_reads_no_text() {
     let failure = message.descriptor.failure.as_mut().unwrap();
     let death = failure.current.as_mut().unwrap();
     (death.by, death.last_consumer) = Default::default();
+    message.descriptor.properties = ferrymq_types::Properties::NONE;
     let w = &mut guarded();
     let import = request::Import {
         queue: queue_name("DLQ"),

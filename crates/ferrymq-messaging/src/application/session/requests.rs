@@ -40,9 +40,7 @@ impl Session {
             Call::Close(handle, option) => {
                 self.calls().exclusive.closed(handle);
                 // With another option the close of such a handle fails.
-                if matches!(option, CloseOption::None) {
-                    self.calls().outbound.remove(&handle);
-                }
+                if matches!(option, CloseOption::None) {}
                 (Kind::Done, request::Close { handle, option }.into())
             }
             Call::Subscribe(call) => (Kind::Done, caller.subscribe(call)?),
@@ -66,8 +64,7 @@ impl Session {
                 } else {
                     Kind::Done
                 };
-                let topics = self.check_outbound(&call.put.object)?;
-                (kind, caller.put_request(call, topics)?)
+                (kind, caller.put_request(call)?)
             }
             Call::Get(call) => {
                 let (get, reading) = caller.get_request(call)?;

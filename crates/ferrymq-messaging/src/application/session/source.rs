@@ -195,7 +195,6 @@ impl Session {
                     let authorities = caller.queue_manager().authorities();
                     authorities.made(name, &caller.client.asker.user);
                 }
-                self.note_outbound(&opened);
                 Answer::Opened(opened)
             }
             (_, Ok(Reply::Subscribed(subscribed))) => Answer::Subscribed(subscribed),

@@ -191,7 +191,6 @@ impl Sharing<'_> {
                 original.created().max(former.created()),
                 original.base().altered.max(former.base().altered),
             );
-            copy.set_redirected(Some(original.redirected().max(former.redirected())));
         }
     }
 

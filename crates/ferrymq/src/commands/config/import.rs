@@ -13,7 +13,7 @@ use ferrymq_mqsc::Statement;
 use ferrymq_objects::{AuthorityChange, QueueManager, quote};
 use ferrymq_scripts::{
     Product, Rehearsal, RunOrder, Translated, Verdict, inherited_access, is_ignorable,
-    is_refused_by_rule, newly_exposed, newly_withheld, read_script, translate,
+    is_refused_by_rule, newly_withheld, read_script, translate,
 };
 use ferrymq_types::ReasonCode;
 
@@ -160,7 +160,7 @@ pub(super) async fn run(
     }
     invocation.done = None;
     let (before, after) = (original.queue_manager(), definitions.queue_manager());
-    let mut warnings = newly_exposed(before, after);
+    let mut warnings = Vec::new();
     if cancellation.is_none() {
         warnings.extend(newly_withheld(before, after));
         // IBM MQ's default is a blank DEADQ, so most dumps have one.

@@ -49,10 +49,7 @@ fn transmission_queue_records(name: &str) -> String {
     if matches!(name.as_bytes(), [b'Q', b'M', b'0'..=b'9']) {
         return String::new();
     }
-    format!(
-        "SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(INQ)\n\
-         SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)\n"
-    )
+    format!("SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(INQ)\n")
 }
 
 pub(super) fn definitions(node: &Node, all: &[Node]) -> String {

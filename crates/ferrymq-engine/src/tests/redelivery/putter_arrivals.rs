@@ -1,21 +1,21 @@
-//! A name is redefined while a message is on its way to it from another member.
+//! A message from another member needs its putter's authority when it arrives.
 
 use std::time::Duration;
 
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityChecks, Channel, Entity, ObjectKind, Queue,
 };
-use ferrymq_types::{DeadLetterHeader, ReasonCode, Timestamp};
+use ferrymq_types::{DeadLetterHeader, ReasonCode};
 
 use super::exact_undo::operate;
 use super::moves::request;
-use super::redefined_origin::{grant, putter};
+use super::putter_retries::{grant, putter};
 use crate::limits::POLLING_PERIOD;
 use crate::tests::cluster::Bench;
 use crate::tests::forwarding::deliver;
 use crate::tests::harness::{C1, alias, channel_name, local, put, qmgr_name, queue_name, remote};
 use crate::tests::redistribution::{bench, offer, pass, receive};
-use crate::{MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, request};
+use crate::{Context, MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, request};
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -36,19 +36,20 @@ enum Trip {
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Change {
+    /// It is still the queue that all members share.
     Nothing,
     Recreated,
     Alias,
     IncompleteRemote,
 }
 
-/// Sends a message to `U` on QM2. Returns when that name was last checked.
-fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
+/// Sends a message to `U` on QM2.
+fn send(bench: &mut Bench, trip: Trip) {
     let name = ObjectName {
         queue: queue_name("U"),
         queue_manager: Some(qmgr_name("QM2")),
     };
-    let (mut message, mut checked) = (put("U", "x"), bench.w.now);
+    let (mut message, now) = (put("U", "x"), bench.w.now);
     if trip != Trip::Unrecorded {
         putter(&bench.w).record_in(&mut message.descriptor.properties);
     }
@@ -87,7 +88,7 @@ fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
         Trip::Retry => {
             let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
             message.header =
-                DeadLetterHeader::wrap(d, &message.header, full, "U", "QM2", "QM1", checked);
+                DeadLetterHeader::wrap(d, &message.header, full, "U", "QM2", "QM1", now);
             message.object = Object::Named(ObjectName::local(queue_name("DLQ")));
         }
     }
@@ -95,7 +96,6 @@ fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
     if trip == Trip::Move {
         offer(bench, "QM2", "U", Readiness::Waiting);
         pass(bench, POLLING_PERIOD);
-        checked = bench.w.now;
     } else if trip == Trip::OperatorsMove {
         let to = MoveTo::Queue(queue_name("VIA"));
         assert_eq!(operate(&mut bench.w, request("DLQ", to), 1, None), 1);
@@ -110,11 +110,10 @@ fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
             1
         );
     }
-    checked
 }
 
 #[test]
-fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name() {
+fn an_arrival_needs_its_putters_authority_unless_a_definition_or_an_operator_chose_the_queue() {
     let changes = [
         Change::Nothing,
         Change::Recreated,
@@ -136,7 +135,7 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
             let bench = &mut bench();
             bench.define("QM1", ObjectKind::LocalQueue, "DLQ", &[]);
             bench.w.pass(HOUR);
-            let later = send(bench, trip).saturating_add(Duration::from_secs(1));
+            send(bench, trip);
             let sent = deliver(&mut bench.w).remove(0).message;
 
             // This member plays the receiving one too.
@@ -161,10 +160,9 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
                     Entity::Group("Payments".into())
                 };
                 grant(qmgr, granted, entity, &[Authority::Put]);
-                let (mut new, mut other) = (local(900, "U"), alias(900, "U", "DLQ"));
+                let (new, other) = (local(900, "U"), alias(900, "U", "DLQ"));
                 let mut incomplete = remote(900, "U");
                 incomplete.transmission_queue = Some(queue_name("MISSING"));
-                (new.created, other.base.altered, incomplete.base.altered) = (later, later, later);
                 let queue = match change {
                     Change::Nothing => return,
                     Change::Recreated => Queue::Local(new),
@@ -184,12 +182,13 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
                 .descriptor
                 .set_placement(sent.descriptor.placement());
             arriving.descriptor.add_hop();
+            arriving.context = Context::SetAll;
+            let is_exempt = matches!(trip, Trip::Failure | Trip::OperatorsMove)
+                || trip == Trip::Move && change == Change::Nothing;
             let expected = match change {
-                Change::Nothing => Ok(()),
-                Change::Recreated if trip == Trip::Failure => Ok(()),
-                _ if granted == "OTHER" => Err(ReasonCode::NOT_AUTHORIZED),
                 Change::IncompleteRemote => Err(ReasonCode::UNKNOWN_XMIT_Q),
-                Change::Recreated | Change::Alias => Ok(()),
+                _ if granted == "OTHER" && !is_exempt => Err(ReasonCode::NOT_AUTHORIZED),
+                Change::Nothing | Change::Recreated | Change::Alias => Ok(()),
             };
             let result = receive(bench, arriving).map_err(|it| it.reason);
             assert_eq!(result, expected, "{trip:?} {change:?} {granted}");
