@@ -393,9 +393,8 @@ async fn authority_for_a_reply_to_alias_covers_the_reports_of_every_member() {
 
     // Without the alias, nothing covers the new definition.
     ours.mqsc(1, "DELETE QREMOTE(LATER)");
-    ours.mqsc(2, "ALTER QLOCAL(THERE) DESCR('Requests')");
     ours.app("get THERE --wait 60s -m QM2");
-    ours.wait_depth(2, DEAD, 1);
+    ours.wait_depth(1, DEAD, 1);
     ours.wait_depth(1, "VAULT", 2);
 }
 
@@ -549,8 +548,10 @@ async fn regression_another_member_checks_the_subscriber_of_a_copy() {
     let mut call = subscribe_to("mine", "news");
     (call.queue, call.queue_manager) = ("OUT".into(), "QM2".into());
     let _subscription = session.subscribe(call).await.unwrap();
-    ours.mqsc(2, &format!("{CLOSE}\nDEFINE QLOCAL(OUT) UNIFORM(NO)"));
+    ours.mqsc(1, "STOP CHANNEL(UC.QM2)");
     ours.admin("pub news refused --persistent -m QM1");
+    ours.mqsc(2, &format!("{CLOSE}\nDEFINE QLOCAL(OUT) UNIFORM(NO)"));
+    ours.mqsc(1, "START CHANNEL(UC.QM2)");
     ours.wait_depth(2, DEAD, 1);
     ours.mqsc(2, GRANT);
     ours.admin(&format!("dlq retry {DEAD} --all -m QM2"));
@@ -571,5 +572,5 @@ async fn a_durable_subscription_gets_no_copies_while_its_owner_lacks_sub() {
     ours.mqsc(1, &format!("{record} AUTHADD(SUB)"));
     ours.admin("pub news after --persistent");
     let got = ours.app("sub news --durable mine --count 2 --wait 60s");
-    assert_eq!(Vec::from_iter(got.lines()), ["before", "after"]);
+    assert_eq!(got, ["before", "after"].concat());
 }

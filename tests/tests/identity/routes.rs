@@ -260,15 +260,20 @@ impl Site {
             .expect("a connection")
     }
 
-    /// A put is refused at QM2. At QM1, which has no records, it is accepted; QM2 then dead-letters it, and no retry delivers it.
+    /// A put is refused at QM2. At QM1, which has no records, it is accepted; QM2 then dead-letters it, and no retry takes it further than the channel may.
     async fn refused_everywhere(&self, put: wire::PutRequest) {
         assert_eq!(
             code(self.client(2, "app").await.put(put.clone()).await),
             2035
         );
         self.send(put).await;
-        self.refused(ONCALL, "dlq retry DLQ --all --yes");
-        self.admin("mqsc -e CLEAR~QLOCAL(DLQ)");
+        let queues = ["DLQ", "IN.BACKOUT", "IN"];
+        for queue in queues.iter().chain(&queues) {
+            self.cli(2, &format!("dlq retry {queue} --all --yes"));
+        }
+        for queue in queues {
+            self.admin(&format!("mqsc -e CLEAR~QLOCAL({queue})"));
+        }
     }
 
     /// Sends a message that the channel may not put, and returns the id of the dead letter.
@@ -306,6 +311,7 @@ impl Site {
     async fn publish_by_queue_names(&self) {
         let commands = "DEFINE TOPIC(WAGES) TOPICSTR('wages');DEFINE QALIAS(WAGES.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
             DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL);DEFINE QLOCAL(QM9) USAGE(XMITQ);\
+            SET AUTHREC PROFILE(QM9) OBJTYPE(RQMNAME) GROUP('Applications') AUTHADD(PUT);\
             SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)";
         run(&self.nodes, 2, commands).await;
         run(&self.nodes, 2, "DEFINE QREMOTE(HERE) RQMNAME(QM2)").await;
@@ -543,6 +549,8 @@ impl Site {
             }
             Route::RuleRetry => {
                 self.send(intruder()).await;
+                let grant = "SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)";
+                run(&self.nodes, 2, grant).await;
                 let allowed = wire::PutRequest {
                     queue: "DLQ".into(),
                     ..with_headers(&["HR"])

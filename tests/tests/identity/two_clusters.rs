@@ -319,6 +319,11 @@ async fn regression_replies_reports_and_retries_return_between_two_default_insta
         SET AUTHREC PROFILE(REPLY.QM1) OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)
         SET AUTHREC PROFILE(QM2) OBJTYPE(RQMNAME) PRINCIPAL('mca') AUTHADD(PUT,SETALL)";
     bank.mqsc(1, script);
+    // The partner's user stays the putter beyond the first queue manager.
+    bank.mqsc(
+        2,
+        "SET AUTHREC PROFILE(ORDERS) OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT)",
+    );
 
     for node in [1, 2] {
         let name = bank.name(node);

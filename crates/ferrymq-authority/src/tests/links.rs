@@ -86,7 +86,7 @@ fn a_pattern_that_matches_a_closed_queue_opens_neither_its_aliases_nor_its_faile
 
     bench.record("QUEUE DLQ.** GROUP(Apps) PUT");
     bench.record("QUEUE PAY.FAILED GROUP(Apps) PUT");
-    let deliberate = "PAY.FAILED VIA LAST DLQ.PAY.SECRET";
+    let deliberate = "PAY.FAILED LAST DLQ.PAY.SECRET";
     assert_eq!(open(&bench, "app Apps", OF_SECRET), deliberate);
 }
 

@@ -68,7 +68,7 @@ pub(crate) fn may_retry(
 }
 
 /// Whether the message had arrived on that queue, or on the transmission queue that the retry takes. A header alone is its author's claim, and
-/// a record from a header has no sequence.
+/// a record from a header has no sequence and no attempts.
 fn has_failed_on(
     catalog: &Catalog,
     record: &FailureRecord,
@@ -78,9 +78,9 @@ fn has_failed_on(
     let Some(death) = &record.current else {
         return false;
     };
-    if let Some(foreign) = record.foreign() {
-        // The queue manager where it failed checks it again.
-        return foreign.is_returnable;
+    if record.foreign().is_some() {
+        // It can only return to the queue manager where it failed, which checks it again.
+        return death.reason != ReasonCode::NOT_AUTHORIZED;
     }
     if origin.route.is_some() {
         return true;
@@ -93,5 +93,7 @@ fn has_failed_on(
             .local_queue(&name.queue)
             .is_ok_and(|it| it.created <= death.time)
     };
-    death.sequence != Sequence::ZERO && origin.elsewhere.is_none() && is_same_queue()
+    (death.sequence != Sequence::ZERO || death.failed > 0)
+        && origin.elsewhere.is_none()
+        && is_same_queue()
 }

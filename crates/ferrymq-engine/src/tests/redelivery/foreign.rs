@@ -1,5 +1,6 @@
 //! Failure records that arrive over a channel.
 
+use ferrymq_authority::Putter;
 use ferrymq_objects::Queue;
 use ferrymq_types::{Removal, Timestamp, TransmissionHeader};
 
@@ -82,6 +83,7 @@ fn a_dead_letter_that_the_receiver_could_not_deliver_gets_its_facts_back() {
     bind_as(w, "");
     let mut dead = carrying("DLQ", departed("QM0"));
     let (descriptor, reason) = (&mut dead.descriptor, ReasonCode::Q_FULL);
+    Putter::queue_manager().record_in(&mut descriptor.properties);
     dead.header =
         DeadLetterHeader::wrap(descriptor, &dead.header, reason, "FIFO", "QM1", "IN", w.now);
     assert!(receive(w, dead));
@@ -141,6 +143,7 @@ fn a_retry_from_elsewhere_follows_its_subscription_only_with_the_channels_author
         // The same after the receiver has dead-lettered it.
         let mut dead = carrying("DLQ", returning.clone());
         let descriptor = &mut dead.descriptor;
+        Putter::from_name(user).record_in(&mut descriptor.properties);
         let reason = ReasonCode::UNKNOWN_OBJECT_NAME;
         dead.header =
             DeadLetterHeader::wrap(descriptor, &dead.header, reason, GONE, "QM1", "IN", w.now);

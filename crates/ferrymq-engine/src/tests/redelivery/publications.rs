@@ -362,13 +362,15 @@ fn the_copies_keep_a_delivery_delay() {
 }
 
 #[test]
-fn with_authority_records_only_a_known_and_authorised_receiver_publishes_by_a_retry() {
+fn with_authority_records_a_retry_publishes_only_for_an_authorised_putter() {
     let w = &mut bench(Limits::default()).w;
-    w.alter(|qmgr| qmgr.attributes.authority_checks = AuthorityChecks::Enabled);
-    dead_letter(w, ALIAS, "administrator");
-    bind_as(w, "partner");
-    dead_letter(w, ALIAS, "partner");
+    for (user, body) in [("", "administrator"), ("partner", "partner")] {
+        let mut message = dead(w, ALIAS, body, false);
+        ferrymq_authority::Putter::from_name(user).record_in(&mut message.descriptor.properties);
+        receive(w, message);
+    }
     w.put(dead(w, ALIAS, "application", false));
+    w.alter(|qmgr| qmgr.attributes.authority_checks = AuthorityChecks::Enabled);
     assert_eq!(
         preview_and_retry(w),
         (1, vec![ReasonCode::NOT_AUTHORIZED; 2])

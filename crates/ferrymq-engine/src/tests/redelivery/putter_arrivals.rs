@@ -38,6 +38,7 @@ enum Trip {
 enum Change {
     /// It is still the queue that all members share.
     Nothing,
+    /// As a queue that only this member has.
     Recreated,
     Alias,
     IncompleteRemote,
@@ -160,7 +161,9 @@ fn an_arrival_needs_its_putters_authority_unless_a_definition_or_an_operator_cho
                     Entity::Group("Payments".into())
                 };
                 grant(qmgr, granted, entity, &[Authority::Put]);
-                let (new, other) = (local(900, "U"), alias(900, "U", "DLQ"));
+                let (mut new, other) = (local(900, "U"), alias(900, "U", "DLQ"));
+                let private = AttributeValue::Word("NO".into());
+                new.base.kept.insert("UNIFORM", private).unwrap();
                 let mut incomplete = remote(900, "U");
                 incomplete.transmission_queue = Some(queue_name("MISSING"));
                 let queue = match change {

@@ -296,7 +296,7 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
             "a subscriber's queue refuses the publication for {target}; check the depth, PUT and MAXMSGL of the queues in `DISPLAY SUB(*) DEST`"
         ),
         (ReasonCode::NOT_AUTHORIZED, _) => format!(
-            "{target}: the receiving channel's user lacks the authority, or the name may have been redefined and the putter may not put there; see docs/reference/dead-letters.md#authority-for-a-retry for the record to set, or have an administrator run `ferrymq dlq move QUEUE TARGET --id ID`"
+            "{target}: the user who put the message may not put there; see docs/reference/dead-letters.md#authority-for-a-retry for the record to set, or have an administrator run `ferrymq dlq move QUEUE TARGET --id ID`"
         ),
         (ReasonCode::Q_FULL, _) => {
             format!("queue {target} is full; drain it, or raise its MAXDEPTH")
