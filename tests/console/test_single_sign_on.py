@@ -138,6 +138,14 @@ def test_an_operator_gets_the_role_in_the_token_until_disabled(provider: Provide
 
     sign_in(page, "visitor.bob")
     expect_refused(page, "no FerryMQ role in the claim roles")
+    cluster.mqsc(
+        "QM1",
+        "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('visitor.bob') AUTHADD(CONNECT)",
+        "SET AUTHREC PROFILE(ORDERS) OBJTYPE(QUEUE) PRINCIPAL('visitor.bob') AUTHADD(DSP)",
+    )
+    sign_in(page, "visitor.bob")
+    expect_signed_in(page, "visitor.bob")
+    expect(ui.row(page, "ORDERS")).to_be_visible()
     begin(page)
     ui.follow(page, "[ Cancel ]")
     expect_refused(page, "access_denied")

@@ -129,7 +129,14 @@ pub trait Operations: Transport {
 
     /// The uniform clusters and their members.
     async fn uniform_clusters(&self) -> Outcome<Vec<pb::UniformCluster>, Self> {
-        Ok(self.call(pb::ListUniformClustersRequest {}).await?.clusters)
+        self.uniform_clusters_at("").await
+    }
+
+    /// As [`Self::uniform_clusters`], also for a user who has no role, but authority records at `qmgr`.
+    async fn uniform_clusters_at(&self, qmgr: &str) -> Outcome<Vec<pb::UniformCluster>, Self> {
+        let queue_manager = qmgr.to_owned();
+        let request = pb::ListUniformClustersRequest { queue_manager };
+        Ok(self.call(request).await?.clusters)
     }
 
     /// The replicas of one queue manager, or of all replicated ones if `qmgr` is empty.

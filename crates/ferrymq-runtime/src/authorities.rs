@@ -26,6 +26,7 @@ use tracing::warn;
 
 use crate::audit::{Action, Actor};
 use crate::engine_thread::handle::QueueManagerHandle;
+use crate::text::shorten;
 pub(crate) use access::Access;
 pub use access::is_dead_letter_queue;
 use allowed_opens::AllowedOpens;
@@ -70,6 +71,18 @@ impl Attempt {
 /// What a caller that may not do something hears: nothing more than that.
 pub(crate) const fn not_authorized() -> Failure {
     Failure::new(ReasonCode::NOT_AUTHORIZED, None)
+}
+
+/// The text of a 2035 for an admitted caller. Unlike the log, it names no record.
+pub(crate) fn lack_of<'a>(
+    user: &str,
+    missing: impl IntoIterator<Item = &'a Authority>,
+    (kind, name): (AuthorityObject, &str),
+) -> String {
+    let missing = Vec::from_iter(missing.into_iter().map(|it| it.type_word())).join(",");
+    let [user, name] = [user, name].map(|text| shorten(text, QueueName::FULL_LENGTH_MAX));
+    let kind = kind.type_word();
+    format!("user '{user}' has no {missing} authority for {kind} '{name}'")
 }
 
 /// A user of whom nothing but the name is known: a channel or a record says that somebody is this one.

@@ -140,7 +140,7 @@ impl Authorities {
             })
     }
 
-    fn rights(
+    pub(crate) fn rights(
         &self,
         objects: &Arc<QueueManager>,
         user: &Arc<User>,

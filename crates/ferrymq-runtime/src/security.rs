@@ -18,10 +18,12 @@ mod operator;
 mod partner;
 mod principal;
 mod provider;
+mod targets;
 mod token_keys;
 mod tokens;
 pub mod users;
 mod verifier_pool;
+mod view;
 
 use std::fmt;
 use std::sync::Arc;
@@ -46,9 +48,10 @@ pub use client::{Arrival, Client, authorize_client, authorize_redirect, refuse_c
 pub use explain::explain;
 pub use gateway::{Gateway, SignedIn};
 pub use gateway::{MONITOR_USER, Placement, accept_forwarded};
-pub use operations::{AdminRequest, FoundMessage, Operation, is_display};
+pub use operations::{AdminRequest, FoundMessage, Operation, displays_queues, is_display};
 pub use operator::{authorize_forwarded, authorize_operation, has_role, identify};
 pub use partner::authorize_partner;
+pub use view::View;
 
 /// How often the audit log is synced and the token key files are read.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -121,6 +124,11 @@ impl Security {
             .queue_managers
             .get(name)
             .cloned()
+    }
+
+    /// As [`Self::objects`], for a name as a caller gives it.
+    fn objects_named(&self, name: &str) -> Option<Arc<QueueManager>> {
+        self.objects(&self.host.resolve_name(name)?)
     }
 }
 

@@ -215,7 +215,7 @@ function setUpShortcuts() {
     (document.activeElement.closest(`:has(${button})`) ?? document).querySelector(button)?.click();
   };
   const actions = {
-    "/": () => byId("search").focus(),
+    "/": () => byId("search")?.focus(),
     "?": () => byId("help").showModal(),
     j: () => moveRow(1),
     k: () => moveRow(-1),

@@ -143,7 +143,7 @@ impl Client {
 
     /// The uniform cluster of a queue manager.
     pub(crate) async fn cluster_of(&self, qmgr: &str) -> Result<Option<pb::UniformCluster>> {
-        let mut clusters = self.uniform_clusters().await?.into_iter();
+        let mut clusters = self.uniform_clusters_at(qmgr).await?.into_iter();
         Ok(clusters.find(|cluster| cluster.members.iter().any(|member| member == qmgr)))
     }
 

@@ -37,7 +37,7 @@ use tonic::service::Routes;
 use app::App;
 pub use ferrymq_authority::Role;
 pub use ferrymq_transport::PeerInfo;
-pub use node::{Interface, Node, Principal, Site};
+pub use node::{Interface, Node, Principal, Rights, Site};
 
 /// The console and REST API of one node.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ferrymq_authority::{Permission, Role};
+use ferrymq_objects::Authority;
 use ferrymq_transport::PeerInfo;
 use tonic::Status;
 use tonic::service::Routes;
@@ -117,6 +118,9 @@ pub trait Node: Debug + Send + Sync {
     fn has_host_name(&self, host: &str) -> bool;
 }
 
+/// Whether authority records give a user an authority for a queue.
+pub type Rights = Box<dyn Fn(&str, Authority) -> bool + Send + Sync>;
+
 /// A signed-in user.
 #[tonic::async_trait]
 pub trait Principal: Debug + Send + Sync {
@@ -125,6 +129,12 @@ pub trait Principal: Debug + Send + Sync {
 
     /// The user's roles.
     fn roles(&self) -> &BTreeSet<Role>;
+
+    /// What authority records allow the user at a queue manager; `None` if it does not admit the user.
+    fn rights(&self, queue_manager: &str) -> Option<Rights>;
+
+    /// Whether a record gives the user this authority for any queue.
+    fn has_any(&self, authority: Authority) -> bool;
 
     /// False once the user has been changed or removed, or the token has expired.
     fn is_current(&self) -> bool;
@@ -139,6 +149,27 @@ pub trait Principal: Debug + Send + Sync {
 impl dyn Principal {
     pub(crate) fn may(&self, permission: Permission) -> bool {
         self.roles().iter().any(|role| role.allows(permission))
+    }
+
+    /// Whether authority records give the user an authority for a queue.
+    pub(crate) fn has(&self, qmgr: &str, queue: &str, authority: Authority) -> bool {
+        self.rights(qmgr).is_some_and(|has| has(queue, authority))
+    }
+
+    /// Whether a role or an authority record lets the user display any queue.
+    pub(crate) fn sees_queues(&self) -> bool {
+        self.may(Permission::Display) || self.has_any(Authority::Display)
+    }
+
+    /// Guards state about queues that this crate holds. The caller must leave out the queues that the user may not display.
+    pub(crate) fn require_queues(&self) -> Result<()> {
+        if self.sees_queues() {
+            return Ok(());
+        }
+        Err(Error::forbidden(format!(
+            "user {} needs a role, or CONNECT authority and DSP authority for a queue",
+            self.name()
+        )))
     }
 
     /// Guards state that this crate holds, which no service can guard.

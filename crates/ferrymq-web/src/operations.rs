@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use ferrymq_authority::Permission;
+use ferrymq_objects::Authority;
 use ferrymq_operations::{
     Members, MoveProgress, Operations as _, REMOVED_QUEUE, Reach, Responses, Transport as _,
 };
@@ -88,7 +89,7 @@ impl Operations {
         reach: Reach,
     ) -> Result<Arc<Operation>> {
         self.check_capacity()?;
-        let cluster = if user.may(Permission::Display) {
+        let cluster = if user.sees_queues() {
             user.client().cluster_of(&request.queue_manager).await?
         } else {
             None
@@ -235,6 +236,18 @@ impl Operation {
         Ok(total)
     }
 
+    fn is_visible(&self, user: &(dyn Principal + 'static)) -> bool {
+        let (qmgr, queue) = (&self.request.queue_manager, &self.request.queue);
+        self.user == user.name()
+            || user.may(Permission::Display)
+            || user.has(qmgr, queue, Authority::Display)
+    }
+
+    /// Only its owner or an administrator may confirm or cancel an operation.
+    pub(crate) fn obeys(&self, user: &(dyn Principal + 'static)) -> bool {
+        self.user == user.name() || user.may(Permission::Administer)
+    }
+
     /// The queue managers that it covers.
     pub(crate) fn queue_managers(&self) -> &[String] {
         match &self.cluster {
@@ -337,35 +350,34 @@ impl Operations {
         }
     }
 
-    pub(crate) fn get(&self, id: &str) -> Result<Arc<Operation>> {
+    pub(crate) fn get(&self, id: &str, user: &(dyn Principal + 'static)) -> Result<Arc<Operation>> {
         let found = self.started.lock().iter().find(|it| it.id == id).cloned();
-        found.ok_or_else(|| {
+        found.filter(|it| it.is_visible(user)).ok_or_else(|| {
             Error::not_found(
                 "this node has no record of that operation; the message log shows what it did",
             )
         })
     }
 
-    /// Only its owner or an administrator may confirm or cancel an operation.
+    /// An operation that the user may confirm or cancel.
     pub(crate) fn get_to_control(
         &self,
         id: &str,
         user: &(dyn Principal + 'static),
     ) -> Result<Arc<Operation>> {
-        user.require(Permission::ManageDeadLetters)?;
-        let operation = self.get(id)?;
-        if operation.user != user.name() {
+        let operation = self.get(id, user)?;
+        if !operation.obeys(user) {
             user.require(Permission::Administer)?;
         }
         Ok(operation)
     }
 
     /// Without previews.
-    pub(crate) fn list(&self) -> Vec<Arc<Operation>> {
+    pub(crate) fn list(&self, user: &(dyn Principal + 'static)) -> Vec<Arc<Operation>> {
         self.started
             .lock()
             .iter()
-            .filter(|operation| !operation.request.dry_run)
+            .filter(|operation| !operation.request.dry_run && operation.is_visible(user))
             .cloned()
             .collect()
     }

@@ -12,33 +12,33 @@ use tonic_prost::ProstCodec;
 
 use crate::identity::support::{Caller, PASSWORD, add_user, one_node, reason, run, start};
 
-/// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, or anonymous (`-`).
-/// Authority records are enabled and grant nothing.
+/// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, anonymous (`-`), or
+/// a `T`eam's operator. Authority records are enabled. They give the team its queues, and the others nothing.
 const TABLE: &[(&str, &str)] = &[
-    ("Messaging/Put", "A"),
-    ("Messaging/Get", "A"),
-    ("Messaging/Browse", "AR"),
-    ("Messaging/Browse dead letters", "ARD"),
-    ("Messaging/Session", "ARDU"),
-    ("Messaging/GetUnitOfWork", "ARDU"),
-    ("Messaging/GetChannelTable", "ARDU"),
-    ("Messaging/Handshake", "ARDU"),
-    ("Messaging/ResolveUnitOfWork", "ARDU"),
-    ("Monitor/GetStatus", "ARDU"),
+    ("Messaging/Put", "AT"),
+    ("Messaging/Get", "AT"),
+    ("Messaging/Browse", "ART"),
+    ("Messaging/Browse dead letters", "ARDT"),
+    ("Messaging/Session", "ARDUT"),
+    ("Messaging/GetUnitOfWork", "ARDUT"),
+    ("Messaging/GetChannelTable", "ARDUT"),
+    ("Messaging/Handshake", "ARDUT"),
+    ("Messaging/ResolveUnitOfWork", "ARDUT"),
+    ("Monitor/GetStatus", "ARDUT"),
     ("Monitor/ListSchedules", "ARDU"),
     ("Monitor/ListConnections", "ARDU"),
     ("Monitor/ListChannelErrors", "ARDU"),
     ("Monitor/DescribeNode", "ARDU"),
-    ("Monitor/ListUniformClusters", "ARDU"),
+    ("Monitor/ListUniformClusters", "ARDUT"),
     ("Diagnostics/ListReleases", "ARDU"),
     ("Diagnostics/GetLogLevel", "ARDU"),
     ("Diagnostics/SetLogLevel", "A"),
     ("Admin/RunMqsc", "A"),
-    ("Admin/RunMqsc display", "ARDU"),
+    ("Admin/RunMqsc display", "ARDUT"),
     ("Admin/RunMqscCommands", "A"),
     ("Admin/ListMembers", "ARDU"),
     ("Admin/Dump", "AR"),
-    ("Admin/ListAccount", "ARDU"),
+    ("Admin/ListAccount", "ARDUT"),
     ("Admin/ExportDefinitions", "ARDU"),
     ("Admin/GetAutoconfig", "ARDU"),
     ("Admin/CreateBackup", "A"),
@@ -66,42 +66,42 @@ const TABLE: &[(&str, &str)] = &[
     ("Placement/DeleteQueueManager", "A"),
     ("Placement/PlanBalance", "ARDU"),
     ("Placement/DrainNode", "A"),
-    ("Discovery/Locate", "ARDUN-"),
+    ("Discovery/Locate", "ARDUN-T"),
     // Without the secret of a session, these change and reveal nothing.
-    ("Balancing/AwaitMove", "ARDUN-"),
-    ("Balancing/ConfirmArrival", "ARDUN-"),
-    ("Dlq/ListGroups", "ARDU"),
-    ("Dlq/ReadMessage", "ARD"),
-    ("Dlq/BrowseMessages", "AR"),
-    ("Dlq/BrowseMessages dead letters", "ARD"),
-    ("Dlq/ListMessages", "AR"),
-    ("Dlq/ListMessages dead letters", "ARD"),
-    ("Dlq/FindMessages", "AR"),
-    ("Dlq/FindMessages dead letters", "ARD"),
-    ("Dlq/CountMessages", "ARDU"),
-    ("Dlq/MoveMessages", "A"),
-    ("Dlq/MoveMessages dead letters", "AD"),
-    ("Dlq/MoveMessages dead letters elsewhere", "A"),
+    ("Balancing/AwaitMove", "ARDUN-T"),
+    ("Balancing/ConfirmArrival", "ARDUN-T"),
+    ("Dlq/ListGroups", "ARDUT"),
+    ("Dlq/ReadMessage", "ARDT"),
+    ("Dlq/BrowseMessages", "ART"),
+    ("Dlq/BrowseMessages dead letters", "ARDT"),
+    ("Dlq/ListMessages", "ART"),
+    ("Dlq/ListMessages dead letters", "ARDT"),
+    ("Dlq/FindMessages", "ART"),
+    ("Dlq/FindMessages dead letters", "ARDT"),
+    ("Dlq/CountMessages", "ARDUT"),
+    ("Dlq/MoveMessages", "AT"),
+    ("Dlq/MoveMessages dead letters", "ADT"),
+    ("Dlq/MoveMessages dead letters elsewhere", "AT"),
     ("Dlq/MoveClusterMessages", "A"),
-    ("Dlq/PlanJob", "A"),
-    ("Dlq/PlanJob dead letters", "AD"),
+    ("Dlq/PlanJob", "AT"),
+    ("Dlq/PlanJob dead letters", "ADT"),
     ("Dlq/PlanJob dead letters elsewhere", "A"),
-    ("Dlq/ControlJob", "AD"),
-    ("Dlq/ListJobs", "ARDU"),
-    ("Dlq/EditMessage", "A"),
-    ("Dlq/EditMessage dead letters", "AD"),
-    ("Dlq/EditMessage dead letters elsewhere", "A"),
-    ("Dlq/PreviewEdit", "A"),
-    ("Dlq/PreviewEdit dead letters", "AD"),
+    ("Dlq/ControlJob", "ADT"),
+    ("Dlq/ListJobs", "ARDUT"),
+    ("Dlq/EditMessage", "AT"),
+    ("Dlq/EditMessage dead letters", "ADT"),
+    ("Dlq/EditMessage dead letters elsewhere", "AT"),
+    ("Dlq/PreviewEdit", "AT"),
+    ("Dlq/PreviewEdit dead letters", "ADT"),
     ("Dlq/ImportMessages", "A"),
-    ("Dlq/DescribeLog", "ARDU"),
+    ("Dlq/DescribeLog", "ARDUT"),
     ("Dlq/PreviewDefinition", "A"),
-    ("Dlq/CountCauses", "AR"),
-    ("Dlq/CountCauses dead letters", "ARD"),
-    ("Dlq/SearchLog", "ARDU"),
+    ("Dlq/CountCauses", "ART"),
+    ("Dlq/CountCauses dead letters", "ARDT"),
+    ("Dlq/SearchLog", "ARDUT"),
     ("Dlq/ListRuleHits", "ARDU"),
-    ("Dlq/ListAlerts", "ARDU"),
-    ("Auth/WhoAmI", "ARDUN"),
+    ("Dlq/ListAlerts", "ARDUT"),
+    ("Auth/WhoAmI", "ARDUNT"),
     ("Auth/ListUsers", "ARU"),
     ("Auth/AddUser", "A"),
     ("Auth/UpdateUser", "A"),
@@ -147,7 +147,10 @@ const TABLE: &[(&str, &str)] = &[
 ];
 
 const OBJECTS: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(FAILED);ALTER QLOCAL(Q) BOQNAME(FAILED);\
-    DEFINE CHANNEL(IN) CHLTYPE(RCVR);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE CHANNEL(OUT) CHLTYPE(SVR) XMITQ(X)";
+    DEFINE CHANNEL(IN) CHLTYPE(RCVR);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE CHANNEL(OUT) CHLTYPE(SVR) XMITQ(X);\
+    SET AUTHREC OBJTYPE(QMGR) GROUP('team') AUTHADD(CONNECT);\
+    SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('team') AUTHADD(DSP,BROWSE,GET,PUT,CLR);\
+    SET AUTHREC PROFILE(FAILED) OBJTYPE(QUEUE) GROUP('team') AUTHADD(DSP,BROWSE,GET,CLR)";
 
 #[derive(Message)]
 struct PlanRequest {
@@ -267,6 +270,13 @@ async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
         "FindMessages" => {
             let request = pb::FindMessagesRequest {
                 dead_letters_only: row.contains("dead letters"),
+                ..Default::default()
+            };
+            call(caller, path, request).await
+        }
+        "CountMessages" => {
+            let request = pb::CountMessagesRequest {
+                queue,
                 ..Default::default()
             };
             call(caller, path, request).await
@@ -536,6 +546,7 @@ async fn every_rpc_admits_exactly_the_listed_roles() {
         ("D", "--role dlq-operator"),
         ("U", "--role auditor"),
         ("N", ""),
+        ("T", "--group team"),
     ] {
         add_user(&nodes, &format!("{letter} {role}"));
         callers.push((letter, anonymous.with_password(letter, PASSWORD)));

@@ -13,6 +13,7 @@ use ferrymq_objects::{
 };
 use ferrymq_runtime::authorities::{Asker, Attempt};
 use ferrymq_runtime::engine_thread::handle::QueueManagerHandle;
+use ferrymq_runtime::security::displays_queues;
 use ferrymq_types::ChannelName;
 
 /// An object and what is to be done with it.
@@ -50,8 +51,8 @@ pub(crate) fn allows_change(
 }
 
 fn all_needed(statement: &Statement, handle: &QueueManagerHandle) -> impl Iterator<Item = Need> {
-    core::iter::once(of_queue_manager(Authority::Display))
-        .chain(needed(statement, &handle.objects()))
+    let own = (!displays_queues(statement)).then(|| of_queue_manager(Authority::Display));
+    own.into_iter().chain(needed(statement, &handle.objects()))
 }
 
 fn of_queue_manager(authority: Authority) -> Need {

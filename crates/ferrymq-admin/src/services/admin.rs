@@ -20,7 +20,7 @@ use ferrymq_runtime::audit::Actor;
 use ferrymq_runtime::engine_thread::handle::Connection;
 use ferrymq_runtime::error::call_error_with;
 use ferrymq_runtime::failures::status;
-use ferrymq_runtime::security::{self, AdminRequest, Operation};
+use ferrymq_runtime::security::{self, AdminRequest, Operation, View};
 use ferrymq_runtime::server_trait::{apply, grpc_service};
 use ferrymq_runtime::text::shorten;
 use ferrymq_transport::PeerInfo;
@@ -59,6 +59,20 @@ fn asked_by(metadata: &MetadataMap) -> Option<String> {
     let name = metadata.get_bin(ASKED_BY_KEY)?.to_bytes().ok()?;
     let name = shorten(core::str::from_utf8(&name).ok()?, ASKED_BY_LENGTH_MAX);
     (!name.is_empty()).then_some(name)
+}
+
+/// The admitted caller of a call that authority records can allow.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Operator {
+    pub(crate) name: String,
+    pub(crate) view: View,
+}
+
+impl Operator {
+    /// As [`passed_on`], with the view.
+    pub(crate) fn pass_on<T>(&self, call: T) -> Request<T> {
+        self.view.pass_on(passed_on(call, &self.name))
+    }
 }
 
 /// Who may call.
@@ -109,25 +123,36 @@ impl AdminService {
         self.callers == Callers::Nodes
     }
 
-    /// Authorises and audits a request. Returns the name of the caller, or of the user whose call a node forwards.
+    /// Authorises a request by role, and audits it. Returns the name of the caller, or of the user whose call a node forwards.
     pub fn admit<T: AdminRequest>(&self, request: &Request<T>) -> Result<String, Status> {
-        let actor = self.authorize(request, request.get_ref().operation())?;
-        Ok(actor.name().to_owned())
+        let operation = request.get_ref().operation().by_role_only();
+        Ok(self.authorize(request, operation)?.0.name().to_owned())
     }
 
-    fn authorize<T>(&self, request: &Request<T>, operation: Operation) -> Result<Actor, Status> {
+    /// As [`Self::admit`], for a service that keeps the call within the caller's view, so that authority records can allow it.
+    pub(crate) fn admit_operator<T: AdminRequest>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<Operator, Status> {
+        let (actor, view) = self.authorize(request, request.get_ref().operation())?;
+        let name = actor.name().to_owned();
+        Ok(Operator { name, view })
+    }
+
+    fn authorize<T>(
+        &self,
+        request: &Request<T>,
+        operation: Operation,
+    ) -> Result<(Actor, View), Status> {
         let authorized = match self.callers {
             Callers::Administrators => {
                 security::authorize_operation(self.server.security(), request, operation)
             }
             Callers::Nodes => {
                 let peer = request.extensions().get::<PeerInfo>();
-                security::authorize_forwarded(
-                    self.server.security(),
-                    peer,
-                    asked_by(request.metadata()),
-                    &operation,
-                )
+                let (security, metadata) = (self.server.security(), request.metadata());
+                security::authorize_forwarded(security, peer, asked_by(metadata), &operation)
+                    .and_then(|it| Ok((it, View::of_forwarded(security, metadata, &operation)?)))
             }
         };
         authorized.map_err(|error| error.to_status())
@@ -464,11 +489,11 @@ impl pb::admin_server::Admin for AdminService {
         &self,
         request: Request<pb::ListAccountRequest>,
     ) -> Result<Response<Self::ListAccountStream>, Status> {
-        self.admit(&request)?;
+        let who = self.admit_operator(&request)?;
         let mut request = request.into_inner();
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
-                let state = LogReader::new(local.handle.connect(), request);
+                let state = LogReader::new(local.handle.connect(), request, who.view);
                 Ok(Response::new(Box::pin(futures::stream::try_unfold(
                     state,
                     LogReader::next,
@@ -478,7 +503,7 @@ impl pb::admin_server::Admin for AdminService {
                 let stream = self
                     .other(&member)
                     .await?
-                    .list_account(request)
+                    .list_account(who.view.pass_on(Request::new(request)))
                     .await?
                     .into_inner();
                 Ok(Response::new(Box::pin(stream)))

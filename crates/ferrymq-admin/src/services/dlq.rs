@@ -17,17 +17,18 @@ use std::convert::identity;
 use std::pin::Pin;
 
 use ferrymq_engine::{DeadGroupPlace, Failure, request};
+use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::engine_thread::handle::Connection;
 use ferrymq_runtime::failures::call_error;
 use ferrymq_runtime::failures::status;
-use ferrymq_runtime::security::FoundMessage;
+use ferrymq_runtime::security::{FoundMessage, View};
 use ferrymq_runtime::server_trait::{apply, grpc_service};
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::{Stream, TryStreamExt as _};
 use tonic::{Request, Response, Status};
 
-use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
+use crate::services::admin::{AdminService, Place, dlq_client};
 use pages::{Browsing, Moving, Pages};
 
 /// The service of one listener: who may call it, and which node has the queue manager, is as for administration.
@@ -63,13 +64,13 @@ type MoveStream = Pin<Box<dyn Stream<Item = Result<pb::MoveMessagesResponse, Sta
 /// `read` marks a call that changes nothing.
 macro_rules! here {
     (read $service:expr, $request:expr, $call:ident, $answer:expr) => {{
-        let who = $service.0.admit(&$request)?;
+        let who = $service.0.admit_operator(&$request)?;
         let mut request = $request.into_inner();
         match $service.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => (who, request, local),
             Place::There(member) => {
                 let call = |channel| {
-                    let request = passed_on(request.clone(), &who);
+                    let request = who.pass_on(request.clone());
                     async move { dlq_client(channel).$call(request).await }
                 };
                 return Ok($service.0.read_from(&member, call).await?.map($answer));
@@ -77,13 +78,13 @@ macro_rules! here {
         }
     }};
     ($service:expr, $request:expr, $call:ident, $answer:expr) => {{
-        let who = $service.0.admit(&$request)?;
+        let who = $service.0.admit_operator(&$request)?;
         let mut request = $request.into_inner();
         match $service.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => (who, request, local),
             Place::There(member) => {
                 let mut dlq = $service.0.dlq_of(&member).await?;
-                let answer = dlq.$call(passed_on(request, &who)).await?;
+                let answer = dlq.$call(who.pass_on(request)).await?;
                 return Ok(answer.map($answer));
             }
         }
@@ -95,8 +96,8 @@ impl DlqService {
         &self,
         request: Request<pb::ReadMessageRequest>,
     ) -> Result<Response<pb::ReadMessageResponse>, Status> {
-        let (_, request, local) = here!(self, request, read_message, identity);
-        let found = read(&local.handle.connect(), &request.message_id).await;
+        let (who, request, local) = here!(self, request, read_message, identity);
+        let found = read(&local.handle.connect(), &request.message_id, &who.view).await;
         let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
         Ok(Response::new(found))
     }
@@ -113,9 +114,13 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListGroupsRequest>,
     ) -> Result<Response<Self::ListGroupsStream>, Status> {
-        let (_, _, local) = here!(read self, request, list_groups, |stream| Box::pin(stream) as _);
+        let (who, _, local) =
+            here!(read self, request, list_groups, |stream| Box::pin(stream) as _);
         let state = (local.handle.connect(), None);
-        let stream = futures::stream::try_unfold(state, next_groups);
+        let stream = futures::stream::try_unfold(state, next_groups).map_ok(move |mut page| {
+            page.groups.retain(|group| who.view.shows(&group.queue));
+            page
+        });
         Ok(Response::new(Box::pin(stream)))
     }
 
@@ -133,7 +138,7 @@ impl pb::dlq_server::Dlq for DlqService {
             queue,
         };
         self.0
-            .admit(&Request::from_parts(metadata, extensions, read))?;
+            .admit_operator(&Request::from_parts(metadata, extensions, read))?;
         Ok(found)
     }
 
@@ -144,7 +149,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let (who, request, local) =
             here!(self, request, browse_messages, |stream| Box::pin(stream)
                 as _);
-        let asked = asked::browse(request.clone(), who);
+        let asked = asked::browse(request.clone(), who.name);
         let asked = asked.map_err(|failure| *status(failure, local.handle.name()))?;
         let state = Browsing::new(Pages::new(local.handle.connect(), asked), &request);
         let stream = futures::stream::try_unfold(state, Browsing::next);
@@ -156,7 +161,7 @@ impl pb::dlq_server::Dlq for DlqService {
         request: Request<pb::ListMessagesRequest>,
     ) -> Result<Response<pb::ListMessagesResponse>, Status> {
         let (who, request, local) = here!(read self, request, list_messages, identity);
-        let page = listing::list(&local.handle.connect(), request, who).await;
+        let page = listing::list(&local.handle.connect(), request, who.name).await;
         page.map(Response::new)
             .map_err(|failure| refused(failure, local.handle.name(), |_| None))
     }
@@ -187,7 +192,7 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::MoveMessagesRequest>,
     ) -> Result<Response<Self::MoveMessagesStream>, Status> {
-        let who = self.0.admit(&request)?;
+        let who = self.0.admit_operator(&request)?;
         let mut request = request.into_inner();
         let host = self.0.server.host();
         if let Some(name) = host.resolve_name(&request.queue_manager)
@@ -202,7 +207,7 @@ impl pb::dlq_server::Dlq for DlqService {
             Place::Here(local) => local,
             Place::There(member) => {
                 let mut dlq = self.0.dlq_of(&member).await?;
-                let answer = dlq.move_messages(passed_on(request, &who)).await?;
+                let answer = dlq.move_messages(who.pass_on(request)).await?;
                 let stream = answer.into_inner().map_err(failover::explain);
                 return Ok(Response::new(Box::pin(stream)));
             }
@@ -230,7 +235,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let (who, request, local) = here!(self, request, plan_job, identity);
         let name = local.handle.name();
         let last = request.filter.as_ref().and_then(|it| it.last_position);
-        let order = jobs::order(request, who).map_err(|failure| *status(failure, name))?;
+        let order = jobs::order(request, who.name).map_err(|failure| *status(failure, name))?;
         let job = jobs::plan(&local.handle.connect(), order, last).await;
         let job = Some(job.map_err(|failure| refused(failure, name, jobs::explain_plan))?);
         Ok(Response::new(pb::PlanJobResponse { job }))
@@ -243,10 +248,10 @@ impl pb::dlq_server::Dlq for DlqService {
         let (who, request, local) = here!(self, request, control_job, identity);
         let name = local.handle.name();
         tracing::info!(
-            id = "FMQ9071I", qmgr = %name, who, job = request.id, control = ?request.control(),
+            id = "FMQ9071I", qmgr = %name, who = who.name, job = request.id, control = ?request.control(),
             "an operator sent a command to a redrive job"
         );
-        let job = jobs::control(&local.handle.connect(), &request).await;
+        let job = jobs::control(&local.handle.connect(), &request, &who.view).await;
         let explain = |failure: &Failure| jobs::explain_control(request.id, failure);
         let job = Some(job.map_err(|failure| refused(failure, name, explain))?);
         Ok(Response::new(pb::ControlJobResponse { job }))
@@ -256,8 +261,8 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListJobsRequest>,
     ) -> Result<Response<pb::ListJobsResponse>, Status> {
-        let (_, _, local) = here!(read self, request, list_jobs, identity);
-        let jobs = jobs::list(&local.handle.connect()).await;
+        let (who, _, local) = here!(read self, request, list_jobs, identity);
+        let jobs = jobs::list(&local.handle.connect(), &who.view).await;
         let jobs = jobs.map_err(|failure| *status(failure, local.handle.name()))?;
         Ok(Response::new(pb::ListJobsResponse { jobs }))
     }
@@ -295,7 +300,7 @@ impl pb::dlq_server::Dlq for DlqService {
         request: Request<pb::ImportMessagesRequest>,
     ) -> Result<Response<pb::ImportMessagesResponse>, Status> {
         let (who, request, local) = here!(self, request, import_messages, identity);
-        let imported = reading::import(&local.handle.connect(), request, who).await;
+        let imported = reading::import(&local.handle.connect(), request, who.name).await;
         imported
             .map(Response::new)
             .map_err(|failure| *status(failure, local.handle.name()))
@@ -328,8 +333,13 @@ impl pb::dlq_server::Dlq for DlqService {
         request: Request<pb::PreviewDefinitionRequest>,
     ) -> Result<Response<pb::PreviewDefinitionResponse>, Status> {
         let (who, request, local) = here!(read self, request, preview_definition, identity);
-        let proposal =
-            crate::commands::propose(&self.0.server, &local, &request.command, &who, request.seen);
+        let proposal = crate::commands::propose(
+            &self.0.server,
+            &local,
+            &request.command,
+            &who.name,
+            request.seen,
+        );
         let proposal = proposal.map_err(|answer| {
             ferrymq_runtime::error::call_error_with(answer.reason, answer.lines.join("\n"))
                 .to_status()
@@ -355,8 +365,8 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::SearchLogRequest>,
     ) -> Result<Response<pb::SearchLogResponse>, Status> {
-        let (_, request, local) = here!(read self, request, search_log, identity);
-        let entries = log::search(local.handle.connect(), request).await;
+        let (who, request, local) = here!(read self, request, search_log, identity);
+        let entries = log::search(local.handle.connect(), request, who.view).await;
         let entries = entries.map_err(|failure| *status(failure, local.handle.name()))?;
         Ok(Response::new(pb::SearchLogResponse { entries }))
     }
@@ -382,10 +392,11 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListAlertsRequest>,
     ) -> Result<Response<pb::ListAlertsResponse>, Status> {
-        let (_, _, local) = here!(read self, request, list_alerts, identity);
+        let (who, _, local) = here!(read self, request, list_alerts, identity);
         let fail = |failure| *status(failure, local.handle.name());
         let reply = local.handle.connect().ask(request::Alerts).await;
-        let alerts = reply.map_err(fail)?;
+        let mut alerts = reply.map_err(fail)?;
+        alerts.retain(|raised| who.view.shows(raised.queue.as_str()));
         let alerts = alerts.into_iter().map(|raised| pb::Alert {
             queue: raised.queue.to_string(),
             alert: raised.alert.word().to_owned(),
@@ -463,10 +474,15 @@ async fn next_groups(
 }
 
 /// A dead message by its id.
-async fn read(connection: &Connection, id: &[u8]) -> Result<pb::ReadMessageResponse, Failure> {
+async fn read(
+    connection: &Connection,
+    id: &[u8],
+    view: &View,
+) -> Result<pb::ReadMessageResponse, Failure> {
     let message_id = MessageId::from_slice(id).ok_or(ReasonCode::MATCH_OPTIONS_ERROR)?;
     let found = connection.ask(request::FindDead { message_id }).await?;
-    let found = match found.into_iter().next() {
+    let mut found = found.into_iter();
+    let found = match found.find(|item| view.allows(item.queue.1.as_str(), Authority::Browse)) {
         Some(item) => reading::describe(connection, item, false).await?,
         None => None,
     };

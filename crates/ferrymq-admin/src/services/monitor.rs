@@ -76,8 +76,14 @@ impl Monitor for MonitorService {
         &self,
         request: Request<pb::GetStatusRequest>,
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
-        self.0.admit(&request)?;
-        self.status(request.into_inner()).await
+        let view = self.0.admit_operator(&request)?.view;
+        let mut response = self.status(request.into_inner()).await?;
+        if view.is_limited() {
+            let status = response.get_mut();
+            status.queues.retain(|queue| view.shows(&queue.name));
+            status.channels.clear();
+        }
+        Ok(response)
     }
 
     async fn list_schedules(
@@ -166,8 +172,13 @@ impl Monitor for MonitorService {
         &self,
         request: Request<pb::ListUniformClustersRequest>,
     ) -> Result<Response<pb::ListUniformClustersResponse>, Status> {
-        self.0.admit(&request)?;
+        let view = self.0.admit_operator(&request)?.view;
         let definitions = self.0.server.host().metadata().definitions();
+        let resolved = self
+            .0
+            .server
+            .host()
+            .resolve_name(&request.get_ref().queue_manager);
         let mut clusters = BTreeMap::<_, (Vec<_>, BTreeSet<_>)>::new();
         for (name, member) in &definitions.queue_managers {
             let Some(cluster) = member.attributes.uniform_cluster() else {
@@ -184,10 +195,11 @@ impl Monitor for MonitorService {
                 .map(|(name, (members, own_queues))| pb::UniformCluster {
                     name: name.to_string(),
                     members,
-                    own_queues: own_queues.into_iter().collect(),
+                    own_queues: own_queues.into_iter().filter(|it| view.shows(it)).collect(),
                 });
         Ok(Response::new(pb::ListUniformClustersResponse {
             clusters: clusters.collect(),
+            queue_manager: resolved.map(|it| it.to_string()).unwrap_or_default(),
         }))
     }
 }

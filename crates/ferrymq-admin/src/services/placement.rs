@@ -21,6 +21,7 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::placement_server::{Placement, PlacementServer};
 use ferrymq_runtime::error::call_error_with;
 use ferrymq_runtime::host::Host;
+use ferrymq_runtime::security::View;
 use ferrymq_runtime::server_trait::{apply, grpc_service};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tonic::{Request, Response, Status};
@@ -88,7 +89,8 @@ impl PlacementService {
             seen: None,
         };
         let (admin, who) = (self.anywhere(), who.to_owned());
-        let run = async move { Box::pin(admin.dispatch(request, &who, None)).await };
+        let run =
+            async move { Box::pin(admin.dispatch(request, &who, None, &View::default())).await };
         let answer = self.admin.to_the_end(run).await??;
         if answer.completion_code != 0 {
             let text = format!("{name}: {}: {}", command.text(), answer.lines.join(" "));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_authority::User;
+use ferrymq_authority::{Permission, User};
 use ferrymq_objects::{
     Authority, AuthorityObject, Channel, CredentialCheck, QUEUE_MANAGER_PROFILE, QueueManager,
     ServerConnectionChannel,
@@ -279,6 +279,37 @@ fn admit_elsewhere(applicant: &Applicant, objects: &QueueManager) -> Result<(), 
     }
     let cause = "the user lacks the CONNECT authority; see `ferrymq auth explain`";
     Err(Denial::new(Check::Role, cause))
+}
+
+/// The user whose authority records decide an administrative call of `caller`. It is admitted as an application would be, so that
+/// these calls are no way around the checks of a channel.
+pub(super) fn admit_operator(
+    security: &Security,
+    objects: &QueueManager,
+    arrival: Arrival<'_>,
+    caller: &Arc<Principal>,
+) -> Result<Arc<Principal>, Denial> {
+    let call = arrival.call;
+    let user = match arrival.peer.filter(|_| !arrival.is_signed_in()) {
+        None => apply_rest_rules(objects, call.origin.address.ip(), caller)?.user,
+        Some(peer) => {
+            let channel = arrival.channel.unwrap_or_default();
+            let applicant = Applicant {
+                peer: peer.clone(),
+                channel: shorten(channel, ChannelName::LENGTH_MAX + 1),
+                is_amqp: false,
+                own: Arc::new(Principal::of_peer(peer, &security.certificate_roles)),
+                credentials: call.credentials.clone(),
+            };
+            admit(&applicant, objects)?.mapping.user
+        }
+    };
+    // A channel that does not adopt the credentials must neither make the caller an administrator nor lift the limits of a role.
+    if user.may(Permission::Administer) || (!caller.roles.is_empty() && user.name != caller.name) {
+        let cause = format!("the channel runs as '{}', not as the caller", user.name);
+        return Err(Denial::new(Check::Role, cause));
+    }
+    Ok(user)
 }
 
 /// The name of an AMQP client's channel; empty on loopback without TLS if there is none.

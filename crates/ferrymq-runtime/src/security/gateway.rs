@@ -12,6 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ferrymq_authority::Role;
 use ferrymq_metadata::Member;
+use ferrymq_objects::{Authority, QueueManager};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
@@ -28,7 +29,7 @@ use super::certificate_user::CertificateProof;
 use super::oidc::OidcClient;
 use super::operator::failure_delay;
 use super::principal::{Credentials, Mechanism, Principal};
-use super::{Security, guard, refused, subject, users};
+use super::{Security, View, guard, refused, subject, users};
 use crate::audit::{Action, Interface, Origin};
 
 /// The header in which a node names the user of a messaging call that it forwards.
@@ -186,9 +187,36 @@ impl Gateway {
     /// Whether the role `dlq-operator` covers the messages of this queue, by this node's definitions.
     #[must_use]
     pub fn is_dead_letter_queue(&self, queue_manager: &str, queue: &str) -> bool {
-        let name = self.security.host.resolve_name(queue_manager);
-        let objects = name.and_then(|name| self.security.objects(&name));
+        let objects = self.security.objects_named(queue_manager);
         objects.is_some_and(|objects| crate::authorities::is_dead_letter_queue(&objects, queue))
+    }
+
+    /// What authority records allow the user at a queue manager, whatever the roles; `None` if it does not admit the user.
+    pub fn view(&self, user: &SignedIn, queue_manager: &str) -> Option<View> {
+        let objects = self.security.objects_named(queue_manager)?;
+        self.view_at(&objects, &user.principal, user.origin.address)
+    }
+
+    fn view_at(
+        &self,
+        objects: &Arc<QueueManager>,
+        user: &Arc<Principal>,
+        from: SocketAddr,
+    ) -> Option<View> {
+        let user = apply_rest_rules(objects, from.ip(), user).ok()?.user;
+        View::of(&self.security, objects, &user).ok()
+    }
+
+    /// Whether a record gives the user this authority for any queue.
+    pub fn has_any(&self, user: &SignedIn, authority: Authority) -> bool {
+        self.grants_any(&user.principal, user.origin.address, authority)
+    }
+
+    fn grants_any(&self, user: &Arc<Principal>, from: SocketAddr, authority: Authority) -> bool {
+        let definitions = self.security.host.metadata().definitions();
+        let all = definitions.queue_managers.values();
+        let mut views = all.filter_map(|objects| self.view_at(objects, user, from));
+        views.any(|view| view.require_any(authority).is_ok())
     }
 
     fn address_checks(&self, from: SocketAddr) -> Vec<AddressCheck> {
@@ -268,7 +296,10 @@ impl Gateway {
         let oidc = self.provider()?;
         let credentials = match oidc.redeem(code, secret).await {
             Ok(user) => match self.security.authenticator.apply_account(Arc::new(user)) {
-                Credentials::Valid(user) if user.roles.is_empty() => {
+                Credentials::Valid(user)
+                    if user.roles.is_empty()
+                        && !self.grants_any(&user, from, Authority::Display) =>
+                {
                     Credentials::invalid(&user.name, oidc.no_role())
                 }
                 other => other,

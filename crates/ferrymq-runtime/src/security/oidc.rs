@@ -113,13 +113,13 @@ impl OidcClient {
         })
     }
 
-    /// Why the ID token gave its user no role.
+    /// Why the ID token gave its user no access.
     pub(super) fn no_role(&self) -> String {
         match self.tokens.roles_claim() {
             Some(claim) => format!(
-                "the ID token names no FerryMQ role in the claim {claim}. Assign one at the provider, and have it put that claim into ID tokens"
+                "the ID token names no FerryMQ role in the claim {claim}. Assign one at the provider, and have it put that claim into ID tokens. Without a role, the user or one of its groups needs CONNECT authority, and DSP for a queue"
             ),
-            None => "the user has no role. Set auth.jwt.roles_claim".to_owned(),
+            None => "the user has no role, and no DSP authority for a queue. Set auth.jwt.roles_claim or groups_claim".to_owned(),
         }
     }
 }

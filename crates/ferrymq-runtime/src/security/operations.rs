@@ -1,11 +1,13 @@
-//! The permission that each administrative RPC needs, and its audit entry. A service cannot admit a request that is not listed here.
+//! The permission that each administrative RPC needs, the authorities that can replace it, and its audit entry. A service cannot
+//! admit a request that is not listed here.
 
 use ferrymq_authority::Permission::{
     self, Administer, Display, ManageDeadLetters, ReadAudit, ReadDeadLetters, ReadMessages,
     ReadSecurity,
 };
 use ferrymq_engine::REMOVED_QUEUE;
-use ferrymq_mqsc::Statement;
+use ferrymq_mqsc::{DisplayNoun, Statement};
+use ferrymq_objects::Authority::{self, Browse, Clear, Get};
 use ferrymq_proto::admin_v1 as pb;
 
 use super::shorten;
@@ -44,12 +46,23 @@ impl Target {
     }
 }
 
+/// What authority records must grant a caller whose roles do not allow an operation.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Records {
+    /// These authorities for the operation's queue, and `PUT` for its target.
+    Queue(&'static [Authority]),
+    /// The service leaves out the queues without this authority.
+    Filter(Authority),
+}
+
 /// An administrative call, as authorisation and the audit log see it.
 #[derive(Debug)]
 pub struct Operation {
     action: &'static str,
     /// `None`: any authenticated caller.
     pub(super) permission: Option<Permission>,
+    /// `None`: only a role allows it.
+    pub(super) records: Option<Records>,
     pub(super) queue_manager: String,
     pub(super) object: String,
     detail: String,
@@ -66,6 +79,7 @@ impl Operation {
         Self {
             action,
             permission: Some(permission),
+            records: None,
             queue_manager: shorten(queue_manager, QUEUE_MANAGER_BYTES_MAX),
             object: String::new(),
             detail: String::new(),
@@ -84,6 +98,35 @@ impl Operation {
         Self {
             is_audited: false,
             ..operation
+        }
+    }
+
+    /// A list, from which the service leaves out the queues that the caller may not display.
+    #[must_use]
+    pub fn listing_queues(self) -> Self {
+        self.or_filtered(Authority::Display)
+    }
+
+    fn or_filtered(self, authority: Authority) -> Self {
+        Self {
+            records: Some(Records::Filter(authority)),
+            ..self
+        }
+    }
+
+    fn or_granted(self, authorities: &'static [Authority]) -> Self {
+        Self {
+            records: Some(Records::Queue(authorities)),
+            ..self
+        }
+    }
+
+    /// For a service that cannot keep a call within a view.
+    #[must_use]
+    pub fn by_role_only(self) -> Self {
+        Self {
+            records: None,
+            ..self
         }
     }
 
@@ -135,6 +178,14 @@ pub fn is_display(command: &str) -> bool {
     )
 }
 
+/// Whether a command shows only queues or their status, so that `DSP` for each queue is all that it needs.
+pub const fn displays_queues(statement: &Statement) -> bool {
+    matches!(statement, Statement::Display(display) if matches!(
+        display.noun,
+        DisplayNoun::Queue { .. } | DisplayNoun::QueueStatus | DisplayNoun::QueueHandles
+    ))
+}
+
 /// The queue on which `ReadMessage` has found its message. Reading it needs the same permission as browsing that queue.
 pub struct FoundMessage {
     pub queue_manager: String,
@@ -147,6 +198,7 @@ impl AdminRequest for FoundMessage {
             is_audited: false,
             ..Operation::new("read-message", ReadDeadLetters, &self.queue_manager)
                 .on_messages(&self.queue, Target::Implied)
+                .or_granted(&[Browse])
         }
     }
 }
@@ -164,7 +216,7 @@ macro_rules! operations {
 
 operations! {
     ListMembersRequest(_) => Operation::new("list-members", Display, "");
-    ListAccountRequest(r) => Operation::new("list-account", Display, &r.queue_manager);
+    ListAccountRequest(r) => Operation::new("list-account", Display, &r.queue_manager).listing_queues();
     ExportDefinitionsRequest(r) => Operation::new("export-definitions", Display, &r.queue_manager);
     GetAutoconfigRequest(r) => Operation::new("get-autoconfig", Display, &r.queue_manager);
     DumpRequest(r) => Operation::new("dump", ReadMessages, &r.queue_manager);
@@ -202,36 +254,37 @@ operations! {
     PlanBalanceRequest(_) => Operation::new("plan-balance", Display, "");
     DrainNodeRequest(r) => Operation::new("drain-node", Administer, "").on(&r.node).with(format!("dry_run={} cancel={}", r.dry_run, r.cancel));
 
-    GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
-    ListUniformClustersRequest(_) => Operation::new("list-uniform-clusters", Display, "");
+    GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager).listing_queues();
+    ListUniformClustersRequest(r) => Operation::new("list-uniform-clusters", Display, &r.queue_manager).listing_queues();
     ListConnectionsRequest(r) => Operation::new("list-connections", Display, &r.queue_manager);
     ListChannelErrorsRequest(r) => Operation::new("list-channel-errors", Display, &r.queue_manager);
     DescribeNodeRequest(r) => Operation::new("describe-node", Display, "").on(&r.node);
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
 
-    ListGroupsRequest(r) => Operation::new("list-groups", Display, &r.queue_manager);
-    ListJobsRequest(r) => Operation::new("list-jobs", Display, &r.queue_manager);
-    ListAlertsRequest(r) => Operation::new("list-alerts", Display, &r.queue_manager);
+    ListGroupsRequest(r) => Operation::new("list-groups", Display, &r.queue_manager).listing_queues();
+    ListJobsRequest(r) => Operation::new("list-jobs", Display, &r.queue_manager).listing_queues();
+    ListAlertsRequest(r) => Operation::new("list-alerts", Display, &r.queue_manager).listing_queues();
     ReadMessageRequest(r) => Operation::new("read-message", ReadDeadLetters, &r.queue_manager)
-        .on(&hex::encode(&r.message_id));
+        .on(&hex::encode(&r.message_id))
+        .or_filtered(Browse);
     BrowseMessagesRequest(r) => Operation::new("read-messages", ReadDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::Implied)
+        .or_granted(&[Browse])
         .with(selection(r.filter.as_ref(), r.limit));
     ListMessagesRequest(r) => Operation::new("read-messages", ReadDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::Implied)
+        .or_granted(&[Browse])
         .with(selection(r.filter.as_ref(), Some(r.limit.into())));
     FindMessagesRequest(r) => Operation::new("find-messages", if r.dead_letters_only { ReadDeadLetters } else { ReadMessages }, &r.queue_manager)
+        .or_filtered(Browse)
         .with(fields([("id", r.message_id.as_ref().map(hex::encode)), ("correlation-id", r.correlation_id.as_ref().map(hex::encode))]));
-    CountMessagesRequest(r) => Operation::new("count-messages", Display, &r.queue_manager).on(&r.queue);
+    CountMessagesRequest(r) => Operation::new("count-messages", Display, &r.queue_manager).on(&r.queue).or_granted(&[Authority::Display]);
     MoveMessagesRequest(r) => move_messages(r);
-    PlanJobRequest(r) => Operation::new("plan-job", ManageDeadLetters, &r.queue_manager)
-        .on_messages(&r.queue, Target::new(&r.target, ""))
-        .with(format!("to={} {}", or_origin(&r.target), selection(r.filter.as_ref(), r.limit)));
-    ControlJobRequest(r) => Operation::new("control-job", ManageDeadLetters, &r.queue_manager)
-        .on(&r.id.to_string())
-        .with(r.control().as_str_name().to_owned());
+    PlanJobRequest(r) => plan_job(r);
+    ControlJobRequest(r) => control_job(r);
     EditMessageRequest(r) => Operation::new("edit-message", ManageDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::new(&r.target, ""))
+        .or_granted(&[Get, Browse])
         .with(format!("to={} id={}", or_origin(&r.target), hex::encode(&r.message_id)));
     PreviewEditRequest(r) => preview_edit(r);
     // An imported message can claim any origin, so importing and retrying it would put to any queue.
@@ -241,12 +294,13 @@ operations! {
     PreviewDefinitionRequest(r) => Operation { is_audited: r.scan_ms > 0, ..Operation::new("preview-definition", Administer, &r.queue_manager) };
     CountCausesRequest(r) => Operation::new("count-causes", ReadDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::Implied)
+        .or_granted(&[Browse])
         .with(selection(r.filter.as_ref(), None));
-    SearchLogRequest(r) => Operation::new("list-account", Display, &r.queue_manager);
+    SearchLogRequest(r) => Operation::new("list-account", Display, &r.queue_manager).listing_queues();
     ListRuleHitsRequest(r) => Operation::new("list-rule-hits", Display, &r.queue_manager);
     // The call for the first checkpoint moves nothing.
     ContinueMoveRequest(r) => Operation { is_audited: r.checkpoint.is_some(), ..move_messages(&r.request.clone().unwrap_or_default()) };
-    DescribeLogRequest(r) => Operation::new("describe-log", Display, &r.queue_manager);
+    DescribeLogRequest(r) => Operation::new("describe-log", Display, &r.queue_manager).listing_queues();
 
     WhoAmIRequest(_) => Operation { permission: None, ..Operation::new("who-am-i", Display, "") };
     ListUsersRequest(_) => Operation::new("list-users", ReadSecurity, "");
@@ -285,6 +339,7 @@ fn move_messages(request: &pb::MoveMessagesRequest) -> Operation {
         .filter
         .as_ref()
         .is_some_and(|filter| filter.contains.is_some() || filter.selector.is_some());
+    let is_of_all = request.all_queues && request.queue.is_empty();
     match request.to {
         // The number of matches would reveal the content of messages that are not dead letters.
         Some(To::Back(_))
@@ -293,10 +348,48 @@ fn move_messages(request: &pb::MoveMessagesRequest) -> Operation {
             operation.on_messages(REMOVED_QUEUE, Target::Implied)
         }
         // The queue manager chooses the dead-letter queues itself.
-        Some(To::Origin(_) | To::Back(_)) if request.all_queues && request.queue.is_empty() => {
-            operation.on("(all)")
+        Some(To::Back(_)) if is_of_all => operation.on("(all)"),
+        Some(To::Origin(_)) if is_of_all => operation.on("(all)").or_filtered(Get),
+        // An undo needs a role: all users' removed messages share one queue.
+        Some(To::Back(_)) => operation.on_messages(&request.queue, target),
+        Some(To::Nowhere(_)) => {
+            operation
+                .on_messages(&request.queue, target)
+                .or_granted(if reads_content {
+                    &[Clear, Browse]
+                } else {
+                    &[Clear]
+                })
         }
-        _ => operation.on_messages(&request.queue, target),
+        _ => operation
+            .on_messages(&request.queue, target)
+            .or_granted(&[Get]),
+    }
+}
+
+fn plan_job(request: &pb::PlanJobRequest) -> Operation {
+    let (target, filter) = (&request.target, request.filter.as_ref());
+    let operation = Operation::new("plan-job", ManageDeadLetters, &request.queue_manager)
+        .on_messages(&request.queue, Target::new(target, ""))
+        .with(format!(
+            "to={} {}",
+            or_origin(target),
+            selection(filter, request.limit)
+        ));
+    // A job stores no putter, so its messages would reach a named target with the queue manager's authority.
+    match target.as_str() {
+        "" => operation.or_granted(&[Get]),
+        _ => operation,
+    }
+}
+
+fn control_job(request: &pb::ControlJobRequest) -> Operation {
+    let operation = Operation::new("control-job", ManageDeadLetters, &request.queue_manager)
+        .on(&request.id.to_string())
+        .with(request.control().as_str_name().to_owned());
+    match request.control() {
+        pb::JobControl::Undo => operation,
+        _ => operation.or_filtered(Get),
     }
 }
 

@@ -1,20 +1,21 @@
-//! Authorisation of administrative calls by role.
+//! Authorisation of administrative calls: by role, or else by the authority records of the queues that a call uses.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_authority::{Addressed, Permission, Role, arrivals, topic_of_alias};
-use ferrymq_engine::{ObjectName, REMOVED_QUEUE};
-use ferrymq_objects::{Authority, ConnectionAuthentication, CredentialCheck, QueueManager};
+use ferrymq_authority::{Permission, Role};
+use ferrymq_engine::REMOVED_QUEUE;
+use ferrymq_objects::{ConnectionAuthentication, CredentialCheck, QueueManager};
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
 use tonic::Request;
 
 use super::Security;
 use super::admission::{Check, Denial, check_address};
-use super::operations::{Operation, Target};
+use super::client::{Arrival, admit_operator};
+use super::operations::{Operation, Records, Target};
 use super::principal::{Credentials, Mechanism, Principal};
-use super::{Call, refused, subject};
+use super::{Call, View, refused, subject, targets};
 use crate::audit::{Action, Actor, Interface, Origin};
 use crate::authorities::is_dead_letter_queue;
 
@@ -68,23 +69,39 @@ pub fn has_role<T>(security: &Security, request: &Request<T>) -> bool {
     })
 }
 
-/// Checks that the caller's roles allow an operation, and records it in the audit log.
+/// Checks that the caller's roles or authority records allow an operation, and records it in the audit log. The service must keep
+/// the call within the view.
 pub fn authorize_operation<T>(
     security: &Arc<Security>,
     request: &Request<T>,
     mut operation: Operation,
-) -> Result<Actor, CallError> {
+) -> Result<(Actor, View), CallError> {
     let (call, (principal, actor)) = (Call::of(request)?, identify(security, request)?);
     let objects = resolve(security, &mut operation);
     let has_credentials = matches!(call.credentials, Credentials::Valid(_));
-    let mut checked = check_roles(security, &principal, &operation, objects.as_deref());
+    let by_role = check_roles(security, &principal, &operation, objects.as_deref());
+    let mut checked = match (by_role, &operation.records, &objects) {
+        (Err(lacks_role), Some(records), Some(objects)) => {
+            let user = admit_operator(security, objects, Arrival::of(request)?, &principal);
+            user.and_then(|user| View::of(security, objects, &user))
+                .and_then(|view| check_records(view, records, &operation))
+                .map_err(|denial| match denial.check {
+                    Check::Role | Check::ChannelNamed => {
+                        let cause = format!("{}, and {}", lacks_role.cause, denial.cause);
+                        Denial::new(Check::Role, cause)
+                    }
+                    _ => denial,
+                })
+        }
+        (by_role, ..) => by_role.map(|()| View::default()),
+    };
     // `admin_peers` and the local administrator are exempt, so that a wrong record can be removed.
     if let Some(objects) =
         objects.filter(|_| has_credentials || !principal.may(Permission::Administer))
     {
         checked = check_address(&objects, call.origin.address.ip()).and(checked);
     }
-    checked.map_err(|denial| denial.report(&actor, operation.to_action()))?;
+    let view = checked.map_err(|denial| denial.report(&actor, operation.to_action()))?;
 
     if has_credentials
         && !operation.changes_user
@@ -97,7 +114,26 @@ pub fn authorize_operation<T>(
         actor.allowed(operation.to_action());
         call.audit_failure(actor.clone(), operation);
     }
-    Ok(actor)
+    Ok((actor, view))
+}
+
+fn check_records(view: View, records: &Records, operation: &Operation) -> Result<View, Denial> {
+    let mut checked = match *records {
+        Records::Filter(authority) => view.require_any(authority),
+        Records::Queue(wanted) => {
+            (wanted.iter()).try_for_each(|authority| view.require(&operation.object, *authority))
+        }
+    };
+    if let Some(Target::Queue {
+        queue,
+        queue_manager,
+    }) = &operation.messages_to
+    {
+        checked = checked.and_then(|()| view.require_put(queue, queue_manager));
+    }
+    checked
+        .map(|()| view)
+        .map_err(|failure| Denial::new(Check::Role, failure.explanation.unwrap_or_default()))
 }
 
 /// Accepts an operation that another node has authorised for the user `asked_by`.
@@ -219,64 +255,25 @@ fn check_roles(
     {
         return Ok(());
     }
+    let may_put = |objects: &QueueManager| match target {
+        Target::Queue {
+            queue,
+            queue_manager,
+        } => {
+            let (user, target) = (
+                principal.to_user(),
+                (queue.as_str(), queue_manager.as_str()),
+            );
+            targets::may_put(security, objects, &user, target, true)
+        }
+        Target::Implied | Target::Restored => true,
+    };
     match objects.filter(|objects| is_dead_letter_queue(objects, &operation.object)) {
         None => require(on_any_queue, "a queue that is not a dead-letter queue"),
-        Some(objects) if may_put(security, principal, objects, target) => Ok(()),
+        Some(objects) if may_put(objects) => Ok(()),
         Some(_) => require(
             on_any_queue,
             "a topic, or a target queue without PUT authority",
         ),
     }
-}
-
-/// A dead-letter operator may send messages to their origin and to dead-letter queues. Other queues need an authority record, and
-/// topics an administrator.
-fn may_put(
-    security: &Security,
-    principal: &Principal,
-    objects: &QueueManager,
-    target: &Target,
-) -> bool {
-    let Target::Queue {
-        queue,
-        queue_manager,
-    } = target
-    else {
-        return true;
-    };
-    let definitions = security.host.metadata().definitions();
-    let known = definitions.known_by(&objects.attributes.name);
-    let objects = known.as_deref().unwrap_or(objects);
-    let has_put = |objects: &QueueManager, (queue, named): Addressed<'_>| {
-        let names = ferrymq_authority::opened(objects, queue, named);
-        let wanted = [Authority::Put].into();
-        ferrymq_authority::check(objects, &principal.to_user(), &names, &wanted).is_ok()
-    };
-    ObjectName::parse(queue, queue_manager).is_ok_and(|name| {
-        let named = name.queue_manager.as_ref();
-        let arrivals = arrivals(objects, (&name.queue, named), |it| definitions.known_by(it));
-        if name.queue.as_str() == ferrymq_authority::PUBLICATIONS
-            || topic_of_alias(objects, (&name.queue, named)).is_some()
-            || arrivals
-                .iter()
-                .any(|it| topic_of_alias(it.objects(), it.name()).is_some())
-        {
-            // Such a move publishes without the check of a retry.
-            return false;
-        }
-        if queue_manager.is_empty() && is_dead_letter_queue(objects, queue) {
-            return true;
-        }
-        // The profiles of a dynamic queue cannot be found from such a name.
-        if name.queue.is_cut() && objects.resolve_for_output(&name.queue, named).is_err() {
-            return false;
-        }
-        // A dynamic queue may also be stored under such a name.
-        [name.queue.reduced(), name.queue.clone()]
-            .iter()
-            .all(|queue| has_put(objects, (queue, named)))
-            && arrivals
-                .iter()
-                .all(|it| !it.is_named() || has_put(it.objects(), it.name()))
-    })
 }

@@ -27,7 +27,7 @@ pub(super) struct Offer {
     pub(super) is_replaced: bool,
 }
 
-/// The actions that the user's roles allow. `suffix` completes each label.
+/// The actions that the user may take. `suffix` completes each label.
 pub(super) fn buttons(
     visit: &Visit,
     selection: &Params,
@@ -53,10 +53,10 @@ pub(super) fn offered(visit: &Visit, selection: &Params, offer: Offer, suffix: &
         }
     };
     let mut form = form(visit, selection);
-    let may_manage = visit.may_manage(qmgr, queue);
-    if may_manage && queue == REMOVED_QUEUE {
+    let may_move = visit.may_move(qmgr, queue);
+    if may_move && queue == REMOVED_QUEUE {
         form = send(form, "Restore", "restore");
-    } else if may_manage {
+    } else if may_move {
         if offer.retry {
             form = send(form, "Retry", "retry");
         } else if offer.deliver {
@@ -67,7 +67,7 @@ pub(super) fn offered(visit: &Visit, selection: &Params, offer: Offer, suffix: &
     if visit.may_browse(qmgr, queue) {
         form = form.button(&label("Export"), "export");
     }
-    if may_manage {
+    if visit.may_discard(qmgr, queue) {
         form.danger(&label("Discard"), "discard")
     } else {
         form

@@ -377,7 +377,7 @@ fn describe(visit: &Visit, row: &Row<'_>) -> Description {
             since_ms: group.oldest_ms,
             action: ui::button(
                 &url("dead-letters", &[("qmgr", only), ("search", &group.queue)]),
-                if visit.may_manage(qmgr, &group.queue) {
+                if visit.may_move(qmgr, &group.queue) {
                     "Review and retry"
                 } else {
                     "Review"

@@ -66,7 +66,7 @@ fn buttons(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Html {
 }
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     let samples = snapshot
         .available()
         .filter(|(qmgr, _)| visit.includes(qmgr));
@@ -135,7 +135,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
     let (qmgr, name) = (visit.qmgr(), visit.params.required("name")?);
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     if let Some((_, error)) = snapshot.unavailable().find(|(down, _)| *down == qmgr) {
         return Err(error.clone());
     }

@@ -1,5 +1,6 @@
 //! The details of client connections that `DISPLAY CONN` lacks, as table cells.
 
+use ferrymq_authority::Permission;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
@@ -12,6 +13,9 @@ pub(super) struct Details(Vec<pb::ConnectionDetails>);
 
 impl Details {
     pub(super) async fn read(visit: &Visit) -> Result<Self> {
+        if !visit.may(Permission::Display) {
+            return Ok(Self(Vec::new()));
+        }
         let request = pb::ListConnectionsRequest {
             queue_manager: visit.qmgr().to_owned(),
         };

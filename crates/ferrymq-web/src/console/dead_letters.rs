@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use ferrymq_authority::Permission;
 use ferrymq_deadletter::cause_label;
 use ferrymq_operations::{REMOVED_QUEUE, origin_text};
 use ferrymq_proto::admin_v1 as pb;
@@ -45,7 +46,7 @@ pub(super) async fn poison(visit: Visit) -> Result<Page> {
 }
 
 async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     let search = visit.params.text("search").to_lowercase();
     let mut groups = Vec::new();
     let mut discarded = Html::default();
@@ -105,7 +106,9 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         .filter(&["qmgr"])
         .field(visit.field("search", "Queue or cause"))
         .button("Filter", "");
-    let history = (kind.is_none() && search.is_empty()).then(|| {
+    // The chart counts the dead letters of all queues.
+    let has_chart = kind.is_none() && search.is_empty() && visit.may(Permission::Display);
+    let history = has_chart.then(|| {
         history::card(
             visit,
             &snapshot,
@@ -296,12 +299,16 @@ fn selection(qmgr: &str, group: &pb::DeadGroup) -> Params {
 
 /// The group's page has the other actions. No filter selects exactly the overflow group, so it has none.
 fn actions(visit: &Visit, selection: &Params, suffix: &str) -> Option<Form> {
-    let may_manage = visit.may_manage(selection.text("qmgr"), selection.text("queue"));
-    (may_manage && selection.has("cause")).then(|| {
-        actions::form(visit, selection)
-            .primary(&format!("Retry{suffix}"), "retry")
-            .danger(&format!("Discard{suffix}"), "discard")
-    })
+    let (qmgr, queue) = (selection.text("qmgr"), selection.text("queue"));
+    let (may_move, may_discard) = (visit.may_move(qmgr, queue), visit.may_discard(qmgr, queue));
+    let mut form = actions::form(visit, selection);
+    if may_move {
+        form = form.primary(&format!("Retry{suffix}"), "retry");
+    }
+    if may_discard {
+        form = form.danger(&format!("Discard{suffix}"), "discard");
+    }
+    ((may_move || may_discard) && selection.has("cause")).then_some(form)
 }
 
 /// An instance stands beneath a row that has its cause and origin.

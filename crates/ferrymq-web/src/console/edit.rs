@@ -2,7 +2,6 @@
 
 use axum::response::Redirect;
 use bytes::Bytes;
-use ferrymq_authority::Permission;
 use ferrymq_operations::{
     Message, Operations as _, Transport as _, is_shown, parse_property, property_text,
 };
@@ -88,7 +87,7 @@ fn single_line(value: &str) -> String {
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    visit.session.user.require(Permission::ManageDeadLetters)?;
+    visit.require_move()?;
     let message = original(&visit).await?;
     let mut values = Params::default().with("body", Notation::of(&message).write(&message.body));
     for (index, property) in message.shown_properties().enumerate() {

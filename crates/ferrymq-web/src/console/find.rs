@@ -37,7 +37,9 @@ impl Wanted {
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    visit.session.user.require(Permission::ReadDeadLetters)?;
+    if !visit.may_find() {
+        visit.session.user.require(Permission::ReadDeadLetters)?;
+    }
     let form = visit
         .filter(&[])
         .field(
@@ -109,10 +111,14 @@ async fn dead_letters_of(visit: &Visit, qmgr: &str, id: &TraceId) -> Result<(Vec
     Ok((found, has_gaps || !pending.is_empty()))
 }
 
+fn reads_only_dead_letters(visit: &Visit) -> bool {
+    visit.may(Permission::ReadDeadLetters) && !visit.may(Permission::ReadMessages)
+}
+
 async fn with_either_id(visit: &Visit, qmgr: &str, id: &Bytes) -> Result<(Vec<Message>, bool)> {
     let request = pb::FindMessagesRequest {
         queue_manager: qmgr.to_owned(),
-        dead_letters_only: !visit.may(Permission::ReadMessages),
+        dead_letters_only: reads_only_dead_letters(visit),
         limit: ROWS.into(),
         data_max: messages::EXCERPT_BYTES,
         ..Default::default()
@@ -134,7 +140,7 @@ async fn with_either_id(visit: &Visit, qmgr: &str, id: &Bytes) -> Result<(Vec<Me
 }
 
 async fn results(visit: &Visit, wanted: &Wanted) -> Html {
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let names: Vec<&str> = snapshot.names().collect();
     let answers = join_all(names.iter().map(|qmgr| search(visit, qmgr, wanted))).await;
     let (mut rows, mut gaps) = (Vec::new(), Html::default());
@@ -151,7 +157,7 @@ async fn results(visit: &Visit, wanted: &Wanted) -> Html {
         gaps += gap.map(|gap| ui::notice(Tone::Warn, gap));
     }
     let scope = ui::note("Your role allows a search of dead-letter and backout queues only.")
-        .only_if(!visit.may(Permission::ReadMessages));
+        .only_if(reads_only_dead_letters(visit));
     let (headline, count) = if gaps.is_empty() {
         match wanted {
             Wanted::Id(_) => ("No message has this id", ""),

@@ -29,7 +29,7 @@ fn title(job: &pb::Job) -> String {
 }
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     let mut rows = Vec::new();
     for (qmgr, sample) in snapshot
         .available()
@@ -51,7 +51,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             ));
         }
     }
-    for operation in visit.app.operations.list() {
+    for operation in visit.app.operations.list(&*visit.session.user) {
         let (covered, progress) = (operation.queue_managers(), operation.progress());
         if covered.iter().any(|qmgr| visit.includes(qmgr)) {
             let link = ui::link(
@@ -158,8 +158,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ("Ended", ui::time(job.ended_ms)),
     ]);
     let actions = operations::state_badge(&job.state)
-        + visit
-            .may(Permission::ManageDeadLetters)
+        + (visit.may(Permission::ManageDeadLetters) || visit.may_move(visit.qmgr(), &job.queue))
             .then(|| controls(&visit, &job, settled));
     Ok(Page::new(
         title(&job),
@@ -180,7 +179,7 @@ fn controls(visit: &Visit, job: &pb::Job, settled: u64) -> Form {
             .button("Cancel job", "cancel"),
         _ => form,
     };
-    if job.moved > settled {
+    if job.moved > settled && visit.may(Permission::ManageDeadLetters) {
         form.button("Undo", "undo")
     } else {
         form

@@ -1,6 +1,6 @@
 //! The addresses and titles with which pages refer to each other, so that they need not import each other.
 
-use ferrymq_authority::Permission::{Display, ReadAudit, ReadDeadLetters, ReadSecurity};
+use ferrymq_authority::Permission::{Display, ReadAudit, ReadSecurity};
 use ferrymq_proto::admin_v1::move_messages_request::To;
 
 use super::params::url;
@@ -56,7 +56,7 @@ pub(super) fn messages_in_state(qmgr: &str, queue: &str, state: &str) -> String 
 
 /// A link to the search for `id`, or to its form, if the user may read any message.
 pub(super) fn find_button(visit: &Visit, id: &str, label: &str) -> Html {
-    ui::button(&url("queues/find", &[("id", id)]), label).only_if(visit.may(ReadDeadLetters))
+    ui::button(&url("queues/find", &[("id", id)]), label).only_if(visit.may_find())
 }
 
 pub(super) fn dead_letter_tabs(visit: &Visit) -> Html {

@@ -135,10 +135,7 @@ async fn merged<'a>(visit: &Visit, names: &'a [String]) -> Result<Merged<'a>> {
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    let cluster = visit
-        .client()
-        .cluster_of(&visit.app.site.queue_manager)
-        .await?;
+    let cluster = visit.client().cluster_of(&visit.default_qmgr).await?;
     let switch = if cluster.is_some() {
         visit.qmgr_filter()
     } else {
@@ -158,7 +155,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ui::button(&older.url(&visit.page), "Older").only_if(entries.len() == usize::from(ROWS));
     let all = visit.params.without(&["before"]);
     let export = ui::button(&all.url("dead-letters/log/export"), "Export").only_if(!is_merged);
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let mut previous = "";
     let rows = entries.iter().map(|(qmgr, entry)| {
         // Making a delayed message due has no undo.

@@ -121,7 +121,7 @@ fn actions(visit: &Visit, message: &Message) -> Html {
         && record.is_none_or(|record| record.removed.is_none())
         && !message.is_replaced()
         && message.size <= EDIT_BYTES_MAX.into()
-        && visit.may_manage(visit.qmgr(), &message.queue);
+        && visit.may_move(visit.qmgr(), &message.queue);
     let offer = Offer {
         retry: message.death.is_some(),
         deliver: message.is_waiting(),

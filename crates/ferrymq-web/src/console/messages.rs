@@ -179,7 +179,7 @@ fn filter_bar(visit: &Visit) -> Form {
     let mut kept = vec!["qmgr", "queue", "reason", "cause"];
     let origin = if Subscriber::is_queue_name(origin) {
         kept.push("origin");
-        let text = visit.app.monitor.snapshot().origin(visit.qmgr(), origin);
+        let text = visit.samples().origin(visit.qmgr(), origin);
         ui::note(format!("Origin: {text}"))
     } else {
         Html::from(
@@ -345,7 +345,7 @@ fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
     let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
         return queue::page(visit, name, body);
     };
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let title = if let Some(text) = visit.params.get("text") {
         format!("Causes that contain {}", format::shorten(text, 120))
     } else if let Some(text) = snapshot.cause(visit.qmgr(), hash) {

@@ -16,7 +16,7 @@ use super::visit::Visit;
 use crate::app::App;
 use crate::error::{Error, Result};
 use crate::guard;
-use crate::node::Interface;
+use crate::node::{Interface, Principal};
 use crate::secret::{self, Digest};
 
 const FORM_BYTES_MAX: usize = 2 << 20;
@@ -39,6 +39,7 @@ pub(super) async fn serve(
     let response = if let Some(session) = app.sessions.find(request.headers(), Interface::Console) {
         Box::pin(app.monitor.visit()).await;
         let visit = Visit {
+            default_qmgr: default_qmgr(&app, &*session.user),
             app,
             session,
             page,
@@ -74,6 +75,16 @@ pub(super) async fn serve(
     })
 }
 
+/// This node's queue manager, unless only another one admits a user without a role.
+fn default_qmgr(app: &App, user: &(dyn Principal + 'static)) -> String {
+    let own = app.site.queue_manager.as_str();
+    if !user.roles().is_empty() || user.rights(own).is_some() {
+        return own.to_owned();
+    }
+    let first = app.monitor.names(user).into_iter().next();
+    first.unwrap_or_else(|| own.to_owned())
+}
+
 impl Visit {
     async fn submit(mut self, request: Request, next: Next) -> Result<Response> {
         let (parts, body) = request.into_parts();
@@ -99,6 +110,10 @@ impl Visit {
     }
 
     async fn run(self, mut request: Request, next: Next) -> Result<Response> {
+        if self.page.is_empty() && !self.may_enter("") && self.session.user.sees_queues() {
+            return Ok(Redirect::to(&url("queues", &[])).into_response());
+        }
+        self.check_section()?;
         request.extensions_mut().insert(self.clone());
         let mut response = Error::extract(next.run(request).await).await?;
         Ok(match response.extensions_mut().remove::<Page>() {

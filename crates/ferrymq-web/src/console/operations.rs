@@ -51,8 +51,6 @@ async fn start_preview(
     request: pb::MoveMessagesRequest,
     reach: Reach,
 ) -> Result<Redirect> {
-    // A preview that the user could not confirm would only mislead.
-    visit.session.user.require(Permission::ManageDeadLetters)?;
     let request = pb::MoveMessagesRequest {
         dry_run: true,
         ..request
@@ -73,7 +71,7 @@ fn request(visit: &Visit, to: To) -> Result<pb::MoveMessagesRequest> {
 }
 
 pub(super) async fn choose_target(visit: Visit) -> Result<Page> {
-    visit.session.user.require(Permission::ManageDeadLetters)?;
+    visit.require_move()?;
     let queue = visit.params.required("queue")?;
     let form = actions::form(&visit, &visit.params.without(&["action", "target"]))
         .field(Field::new("target", "Target queue", "").required())
@@ -185,8 +183,8 @@ fn replaced_originals(request: &pb::MoveMessagesRequest, replaced: u64) -> Html 
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    visit.session.user.require(Permission::Display)?;
-    let operation = visit.app.operations.get(visit.params.required("id")?)?;
+    let (id, user) = (visit.params.required("id")?, &*visit.session.user);
+    let operation = visit.app.operations.get(id, user)?;
     let request = &operation.request;
     let Progress {
         state,
@@ -241,8 +239,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             (counts.moved, limit)
         });
     let actions = if is_running {
-        Html::from(form().button("Stop", "cancel"))
-            .only_if(visit.may(Permission::ManageDeadLetters))
+        Html::from(form().button("Stop", "cancel")).only_if(operation.obeys(user))
     } else {
         actions::undo_button(
             &visit,
@@ -277,6 +274,8 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         );
     } else if is_ready {
         body += still_failing(&visit, &operation) + confirmation(form(), &operation, &counts);
+        body += ui::note("An undo needs the role dlq-operator or administrator.")
+            .only_if(!visit.may(Permission::ManageDeadLetters));
     }
     let page = Page::new(links::operation_title(&operation, "messages"), body)
         .under("/console/dead-letters", "Dead letters");
@@ -287,7 +286,7 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
     let request = &operation.request;
     let filter = request.filter.clone().unwrap_or_default();
     let group = filter.cause_hash;
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let targets = counts.targets.iter().map(|target| {
         ui::tag(
             "div",
@@ -359,7 +358,7 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
 fn still_failing(visit: &Visit, operation: &Operation) -> Html {
     let request = &operation.request;
     let cause = request.filter.as_ref().and_then(|filter| filter.cause_hash);
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let mut groups = operation
         .queue_managers()
         .iter()
@@ -425,7 +424,7 @@ fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResp
             })) + Field::new("rate", "Messages per second", "").example("Unlimited")
                 + Field::new("limit", "At most this many", "").example("All");
             (
-                "You can undo this for each message until an application gets it or a channel sends it.",
+                "This can be undone for each message until an application gets it or a channel sends it.",
                 form.field(options.only_if(count > 1))
                     .primary(&label, "confirm"),
             )
@@ -445,7 +444,7 @@ fn members_left_out(visit: &Visit, operation: &Operation, control: Form) -> Html
     if others.is_empty() || filter.is_some_and(|it| !it.positions.is_empty()) {
         return Html::default();
     }
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let others = others
         .into_iter()
         .map(|member| match snapshot.get(&member) {
@@ -460,7 +459,7 @@ fn members_left_out(visit: &Visit, operation: &Operation, control: Form) -> Html
         request.queue_manager,
         Vec::from_iter(others).join(", ")
     );
-    let may_widen = request.dry_run && visit.may(Permission::ManageDeadLetters);
+    let may_widen = request.dry_run && operation.obeys(&*visit.session.user);
     let widen = may_widen.then(|| control.button("Preview on all members", "widen"));
     ui::notice(Tone::Info, ui::row(Html::from(text) + widen))
 }

@@ -17,7 +17,7 @@ const CHARTS: [(&str, Metric); 4] = [
 ];
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     let samples = || {
         snapshot
             .available()

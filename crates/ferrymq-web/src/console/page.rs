@@ -75,7 +75,8 @@ struct MenuItem {
 }
 
 struct Frame<'a> {
-    menu: [MenuItem; SECTIONS.len()],
+    menu: Vec<MenuItem>,
+    has_search: bool,
     version: &'static str,
     cluster: &'a str,
     user: &'a str,
@@ -135,7 +136,8 @@ impl Page {
         };
         let (section, label, ..) = SECTIONS
             .into_iter()
-            .find(|(name, ..)| *name == section_of(visit))
+            .filter(|(name, ..)| visit.may_enter(name))
+            .min_by_key(|(name, ..)| *name != section_of(visit))
             .unwrap_or(SECTIONS[0]);
         let links = ui::button(
             &super::params::url(super::links::menu_entry(visit, section), &[]),
@@ -162,14 +164,18 @@ impl Page {
         } else {
             visit.session.take_notice()
         };
+        let sections = SECTIONS.into_iter().filter(|it| visit.may_enter(it.0));
         let frame = Frame {
-            menu: SECTIONS.map(|(name, label, key, icon)| MenuItem {
-                href: super::params::url(super::links::menu_entry(visit, name), &[]),
-                label,
-                key,
-                icon,
-                current: name == section_of(visit),
-            }),
+            menu: sections
+                .map(|(name, label, key, icon)| MenuItem {
+                    href: super::params::url(super::links::menu_entry(visit, name), &[]),
+                    label,
+                    key,
+                    icon,
+                    current: name == section_of(visit),
+                })
+                .collect(),
+            has_search: visit.may_enter("search"),
             version: env!("CARGO_PKG_VERSION"),
             cluster: &visit.app.site.cluster,
             user: user.name(),
@@ -184,7 +190,10 @@ impl Page {
             notice: notice
                 .map(|text| ui::notice(tone_of(&text), ui::tag("p", "sentence", text)))
                 .into(),
-            outages: outages(visit).only_if(visit.may(Permission::Display)),
+            outages: visit
+                .may(Permission::Display)
+                .then(|| outages(visit))
+                .into(),
         };
         Html::render(&Document {
             page: self,
@@ -231,7 +240,7 @@ fn service(snapshot: &Snapshot) -> String {
 
 fn outages(visit: &Visit) -> Html {
     let monitor = &visit.app.monitor;
-    let snapshot = monitor.snapshot();
+    let snapshot = visit.samples();
     let no_quorum = monitor
         .members()
         .filter(|cluster| !cluster.quorum)

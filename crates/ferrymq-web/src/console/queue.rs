@@ -119,7 +119,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
         Some(question) => form.confirm(question),
         None => form,
     });
-    let purge = visit.may_manage(qmgr, name).then(|| {
+    let purge = visit.may_discard(qmgr, name).then(|| {
         actions::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
     });
     Ok(page(

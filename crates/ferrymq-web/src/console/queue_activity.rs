@@ -77,7 +77,8 @@ pub(super) async fn consumers(visit: &Visit, queue: &pb::QueueSummary) -> Html {
     });
     ui::card_with(
         title,
-        Html::from(more) + ui::button(&visit.url("clients"), "All clients"),
+        Html::from(more)
+            + ui::button(&visit.url("clients"), "All clients").only_if(visit.may_enter("clients")),
         Html::from(unnamed) + Html::from(table).only_if(!shown.is_empty()),
     )
 }

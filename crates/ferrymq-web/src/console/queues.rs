@@ -34,7 +34,7 @@ enum Place<'a> {
 }
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     // The queue may be listed under its adapted name.
     let adapted = QueueName::mq_form(visit.params.text("search"));
     let search = visit
@@ -156,11 +156,10 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     let table = table.or_empty(
         &super::coverage::qualified(&visit, &snapshot, "No queue matches"),
         ui::link(&visit.url("queues"), "Clear the filter")
-            + " or "
-            + ui::link(
-                &visit.params.only(&["search"]).url("search"),
-                "search all objects",
-            ),
+            + visit.may_enter("search").then(|| {
+                let everywhere = visit.params.only(&["search"]).url("search");
+                Html::from(" or ") + ui::link(&everywhere, "search all objects")
+            }),
     );
     let filter = visit
         .filter(&["qmgr", "sort"])

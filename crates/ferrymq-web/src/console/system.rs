@@ -140,7 +140,7 @@ fn validity(certificate: &pb::NodeCertificate) -> Html {
 }
 
 fn exports(visit: &Visit) -> Html {
-    let snapshot = visit.app.monitor.snapshot();
+    let snapshot = visit.samples();
     let buttons = snapshot.available().map(|(qmgr, _)| {
         ui::button(
             &url("settings/export", &[("qmgr", qmgr)]),

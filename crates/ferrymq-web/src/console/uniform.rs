@@ -89,18 +89,25 @@ fn actions(visit: &Visit, total: &Total<'_>, member: &str) -> Html {
         .with("qmgr", member)
         .with("queue", name)
         .with("cluster", cluster);
-    let moves = visit.may_manage(member, name).then(|| {
-        let mut form = actions::form(visit, &selection);
+    let mut moves = actions::form(visit, &selection);
+    let (may_move, may_discard) = (
+        visit.may_move(member, name),
+        visit.may_discard(member, name),
+    );
+    if may_move {
         if !matches!(total.queue.kind.as_str(), "local" | "transmission") {
-            form = form.primary("Retry", "retry");
+            moves = moves.primary("Retry", "retry");
         }
-        form.button("Move", "move").danger("Purge", "discard")
-    });
-    Html::from(switches) + moves
+        moves = moves.button("Move", "move");
+    }
+    if may_discard {
+        moves = moves.danger("Purge", "discard");
+    }
+    Html::from(switches) + (may_move || may_discard).then_some(moves)
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    let mut snapshot = visit.snapshot().await?;
+    let mut snapshot = visit.snapshot().await;
     let wanted = visit.params.required("cluster")?;
     let name = visit.params.required("queue")?;
     if snapshot.available().all(|(_, it)| it.queue(name).is_none()) {
@@ -110,7 +117,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             samples.push(visit.app.monitor.resample(qmgr));
         }
         join_all(samples).await;
-        snapshot = visit.app.monitor.snapshot();
+        snapshot = visit.samples();
     }
     let missing = || Error::not_found(format!("uniform cluster {wanted} has no queue {name}"));
     let cluster = snapshot.uniform_cluster(wanted).ok_or_else(missing)?;

@@ -24,6 +24,8 @@ pub(super) const ROWS: u16 = 50;
 pub(super) struct Visit {
     pub(super) app: Arc<App>,
     pub(super) session: Arc<Session>,
+    /// The queue manager of a request that names none.
+    pub(super) default_qmgr: String,
     /// The path after `/console/`.
     pub(super) page: String,
     /// From the query of a GET, or the form of a POST.
@@ -47,11 +49,9 @@ impl Visit {
         self.may(Permission::Administer)
     }
 
-    /// The queue manager that the request names, or else this node's.
+    /// The queue manager that the request names, or else the default one.
     pub(super) fn qmgr(&self) -> &str {
-        self.params
-            .get("qmgr")
-            .unwrap_or(&self.app.site.queue_manager)
+        self.params.get("qmgr").unwrap_or(&self.default_qmgr)
     }
 
     /// On a page about the whole cluster: whether this queue manager passes the filter.
@@ -59,12 +59,17 @@ impl Visit {
         self.params.get("qmgr").is_none_or(|chosen| chosen == qmgr)
     }
 
-    pub(super) async fn snapshot(&self) -> Result<Snapshot> {
-        self.session.user.require(Permission::Display)?;
+    /// The status of the cluster, as far as the user may display it.
+    pub(super) async fn snapshot(&self) -> Snapshot {
         if !self.is_htmx {
             self.app.monitor.freshen().await;
         }
-        Ok(self.app.monitor.snapshot())
+        self.samples()
+    }
+
+    /// As [`Self::snapshot`], without asking for newer samples.
+    pub(super) fn samples(&self) -> Snapshot {
+        self.app.monitor.snapshot(&*self.session.user)
     }
 
     /// The address of another page, for the same queue manager.
@@ -125,17 +130,16 @@ impl Visit {
     }
 
     fn switch(&self, all: Option<(&str, &str)>, current: &str) -> Html {
-        let snapshot = self.app.monitor.snapshot();
+        let names = self.app.monitor.names(&*self.session.user);
         let choices = all
             .into_iter()
-            .chain(snapshot.names().map(|name| (name, name)));
+            .chain(names.iter().map(|name| (name.as_str(), name.as_str())));
         let tabs = choices.map(|(qmgr, label)| Tab {
             label,
             href: url(&self.page, &[("qmgr", qmgr)]),
             current: qmgr == current,
         });
-        ui::switch("Queue manager", tabs.collect())
-            .only_if(snapshot.names().count() > 1 && self.may(Permission::Display))
+        ui::switch("Queue manager", tabs.collect()).only_if(names.len() > 1)
     }
 
     /// The requested page of a list, and the links to its neighbours.

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use ferrymq_authority::Permission;
+use ferrymq_objects::Authority;
 use ferrymq_operations::{Operations as _, Transport as _, origin_text, queue_text};
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
@@ -18,6 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::Client;
 use crate::error::{Error, Result};
+use crate::node::Principal;
 use crate::runtime::Tasks;
 pub(crate) use events::Events;
 pub(crate) use history::{Metric, Point};
@@ -338,15 +341,26 @@ impl Monitor {
         drop(timeout(PAGE_WAIT, join_all(self.sample_due(Duration::ZERO))).await);
     }
 
-    pub(crate) fn snapshot(&self) -> Snapshot {
-        let trackers = self.trackers.lock();
-        Snapshot(
-            trackers
-                .values()
-                .map(|tracker| (tracker.name.clone(), tracker.latest.lock().clone()))
-                .collect(),
-            Arc::clone(&self.uniform_clusters.lock()),
-        )
+    /// The queue managers that admit the user.
+    pub(crate) fn names(&self, user: &(dyn Principal + 'static)) -> Vec<String> {
+        let mut names = Vec::from_iter(self.trackers.lock().keys().cloned());
+        names.retain(|name| user.may(Permission::Display) || user.rights(name).is_some());
+        names
+    }
+
+    /// The latest samples. For a user without a role, they have only the queues with `DSP` authority.
+    pub(crate) fn snapshot(&self, user: &(dyn Principal + 'static)) -> Snapshot {
+        let trackers = Vec::from_iter(self.trackers.lock().values().cloned());
+        let samples = trackers.iter().filter_map(|tracker| {
+            let mut latest = tracker.latest.lock().clone();
+            if !user.may(Permission::Display) {
+                let has = user.rights(&tracker.name)?;
+                let shows = |queue: &str| has(queue, Authority::Display);
+                latest = latest.map(|sample| Arc::new(sample.of_queues(shows)));
+            }
+            Some((tracker.name.clone(), latest))
+        });
+        Snapshot(samples.collect(), Arc::clone(&self.uniform_clusters.lock()))
     }
 
     pub(crate) fn members(&self) -> Option<pb::ListMembersResponse> {

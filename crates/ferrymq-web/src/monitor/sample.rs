@@ -103,6 +103,28 @@ impl Sample {
         Ok(sample)
     }
 
+    /// The part about these queues, without channels and totals.
+    pub(super) fn of_queues(&self, shows: impl Fn(&str) -> bool) -> Self {
+        fn only<T: Clone>(all: &[T], keeps: impl Fn(&T) -> bool) -> Vec<T> {
+            all.iter().filter(|it| keeps(it)).cloned().collect()
+        }
+        Self {
+            taken: self.taken,
+            time_ms: self.time_ms,
+            queues: only(&self.queues, |(queue, _)| shows(&queue.name)),
+            channels: Vec::new(),
+            channel_errors: Vec::new(),
+            holds: Vec::new(),
+            subscriptions: BTreeMap::new(),
+            groups: only(&self.groups, |group| shows(&group.queue)),
+            alerts: only(&self.alerts, |alert| shows(&alert.queue)),
+            jobs: only(&self.jobs, |job| shows(&job.queue)),
+            rates: Rates::default(),
+            depth: 0,
+            dead_letters: 0,
+        }
+    }
+
     fn rates_until(&self, queue: &pb::QueueSummary, now: Instant) -> Rates {
         let seconds = now
             .duration_since(self.taken)

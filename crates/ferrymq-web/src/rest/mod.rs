@@ -111,6 +111,10 @@ impl Caller {
     /// Guards status that this crate caches, which no queue manager can guard.
     fn require_cached_status(&self) -> Result<()> {
         self.user.require(Permission::Display)?;
+        self.check_address_for_cluster()
+    }
+
+    fn check_address_for_cluster(&self) -> Result<()> {
         let node = &self.app.node;
         Ok(node.check_address_for_cluster(self.address, Interface::Rest)?)
     }

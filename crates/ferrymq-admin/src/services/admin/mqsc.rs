@@ -7,7 +7,9 @@ use ferrymq_runtime::audit::{Action, Actor};
 use ferrymq_runtime::authorities::Asker;
 use ferrymq_runtime::engine_thread::handle::QueueManagerHandle;
 use ferrymq_runtime::error::call_error_with;
-use ferrymq_runtime::security::{self, Arrival, Client, Operation, is_display};
+use ferrymq_runtime::security::{
+    self, Arrival, Client, Operation, View, displays_queues, is_display,
+};
 use ferrymq_types::ReasonCode;
 use tonic::{Request, Status};
 
@@ -19,6 +21,8 @@ pub(in crate::services) struct Runner {
     actor: Actor,
     /// Set if authority records decide each command, because no role allows them all.
     client: Option<Client>,
+    /// Limited if no role allows the commands, and they only display queues. Unlike a client, it can go to another node.
+    view: View,
     queue_manager: String,
     /// For each command, its text for the audit log; `None` for a display.
     changes: Vec<Option<String>>,
@@ -39,6 +43,10 @@ impl Runner {
     }
 
     pub(in crate::services) fn asker(&self) -> Option<&Asker> {
+        self.connected().or_else(|| self.view.asker())
+    }
+
+    fn connected(&self) -> Option<&Asker> {
         self.client.as_ref().map(|client| &client.asker)
     }
 
@@ -120,8 +128,8 @@ impl AdminService {
         runner: &Runner,
         request: pb::RunMqscRequest,
     ) -> Result<pb::RunMqscResponse, Status> {
-        let (who, asker) = (runner.name(), runner.asker());
-        self.dispatch(request, who, asker).await
+        let (who, asker) = (runner.name(), runner.connected());
+        self.dispatch(request, who, asker, &runner.view).await
     }
 
     /// Another node would run the commands as an administrator's, so those that authority records decide are not forwarded.
@@ -145,6 +153,7 @@ impl AdminService {
         mut request: pb::RunMqscRequest,
         who: &str,
         asker: Option<&Asker>,
+        view: &View,
     ) -> Result<pb::RunMqscResponse, Status> {
         match self.route_as(asker, &mut request.queue_manager).await? {
             Place::Here(local) => {
@@ -153,7 +162,7 @@ impl AdminService {
                     &local,
                     &request.command,
                     who,
-                    asker,
+                    asker.or_else(|| view.asker()),
                     request.seen,
                 );
                 Ok(run_response(Box::pin(answer).await))
@@ -161,7 +170,7 @@ impl AdminService {
             Place::There(member) => Ok(self
                 .other(&member)
                 .await?
-                .run_mqsc(passed_on(request, who))
+                .run_mqsc(view.pass_on(passed_on(request, who)))
                 .await?
                 .into_inner()),
         }
@@ -173,7 +182,10 @@ impl AdminService {
         mut request: pb::RunMqscCommandsRequest,
     ) -> Result<Vec<pb::RunMqscResponse>, Status> {
         let (who, asker) = (runner.name(), runner.asker());
-        match self.route_as(asker, &mut request.queue_manager).await? {
+        match self
+            .route_as(runner.connected(), &mut request.queue_manager)
+            .await?
+        {
             Place::Here(local) => {
                 let answers =
                     commands::run_all(&self.server, &local, &request.commands, who, asker, None);
@@ -186,7 +198,7 @@ impl AdminService {
             Place::There(member) => Ok(self
                 .other(&member)
                 .await?
-                .run_mqsc_commands(passed_on(request, who))
+                .run_mqsc_commands(runner.view.pass_on(passed_on(request, who)))
                 .await?
                 .into_inner()
                 .answers),
@@ -194,7 +206,7 @@ impl AdminService {
     }
 
     /// Authorises the commands by role. Failing that, the caller connects as an application does, if the queue manager is on this
-    /// node and has authority records enabled.
+    /// node and has authority records enabled. Records decide a display of queues on any node.
     pub(in crate::services) fn runner<T>(
         &self,
         request: &Request<T>,
@@ -215,12 +227,16 @@ impl AdminService {
             Some(handle) if !by_role => self.connect_for_records(request, handle)?,
             _ => None,
         };
-        let (actor, client) = match by_records {
-            Some((actor, client)) => (actor, Some(client)),
-            None => (
-                self.authorize(request, Operation::mqsc(queue_manager, change))?,
-                None,
-            ),
+        let ((actor, view), client) = match by_records {
+            Some((actor, client)) => ((actor, View::default()), Some(client)),
+            None => {
+                let mut operation = Operation::mqsc(queue_manager, change);
+                let mut statements = commands.iter().map(|it| ferrymq_mqsc::parse(it));
+                if !by_role && statements.all(|it| it.is_ok_and(|it| displays_queues(&it))) {
+                    operation = operation.listing_queues();
+                }
+                (self.authorize(request, operation)?, None)
+            }
         };
         let queue_manager = handle.map_or_else(
             || queue_manager.to_owned(),
@@ -229,6 +245,7 @@ impl AdminService {
         let runner = Runner {
             actor,
             client,
+            view,
             queue_manager,
             changes,
         };

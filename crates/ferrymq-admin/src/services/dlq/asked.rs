@@ -9,10 +9,13 @@ use ferrymq_engine::{
 use ferrymq_proto::{admin_v1 as pb, convert, properties_from_wire};
 use ferrymq_runtime::failures::selector;
 use ferrymq_runtime::ids;
+use ferrymq_runtime::security::View;
 use ferrymq_types::{
     CAUSE_LENGTH_MAX, CorrelationId, MessageId, ObjectId, Properties, QueueManagerName, QueueName,
     ReasonCode, Sequence, Timestamp,
 };
+
+use crate::services::admin::Operator;
 
 /// Which messages of a queue, and what is to become of them.
 pub(super) struct Asked {
@@ -20,6 +23,8 @@ pub(super) struct Asked {
     pub(super) operation: Operation,
     /// The engine names the source queues, in place of `order.from`.
     pub(super) all_queues: bool,
+    /// Limits those source queues.
+    pub(super) view: View,
     /// Bytes that their data has.
     pub(super) contains: Option<Bytes>,
     pub(super) limit: Option<u64>,
@@ -29,7 +34,7 @@ pub(super) struct Asked {
 
 pub(super) fn move_messages(
     request: pb::MoveMessagesRequest,
-    who: String,
+    who: Operator,
 ) -> Result<Asked, Failure> {
     use pb::move_messages_request::To;
 
@@ -61,14 +66,16 @@ pub(super) fn move_messages(
         (true, "", MoveTo::Origin | MoveTo::Back) => REMOVED_QUEUE,
         (true, ..) => return Err(ReasonCode::OPTIONS_ERROR.into()),
     };
-    let mut asked = asked(from, to, request.filter, request.limit, who)?;
+    let mut asked = asked(from, to, request.filter, request.limit, who.name)?;
     asked.operation.id = Some(operation_id()?);
+    asked.operation.putter = who.view.putter();
     let reserved = request.reserved.into_iter();
     asked.operation.reserved = reserved
         .map(|(queue, places)| (ObjectId::new(queue), places))
         .collect();
     Ok(Asked {
         all_queues: request.all_queues,
+        view: who.view,
         order: Move {
             dry_run: request.dry_run,
             expiry,
@@ -190,6 +197,7 @@ fn asked(
         order,
         operation,
         all_queues: false,
+        view: View::default(),
         contains,
         limit,
         rate: None,
@@ -234,7 +242,7 @@ mod tests {
             filter: Some(filter),
             ..pb::MoveMessagesRequest::default()
         };
-        let asked = move_messages(request, "ann".into());
+        let asked = move_messages(request, Operator::default());
         asked.map(|a| a.order.filter).map_err(|f| f.reason.get())
     }
 
@@ -309,13 +317,13 @@ mod tests {
             ..pb::MoveMessagesRequest::default()
         };
         for (limit, rate) in [(Some(0), None), (None, Some(0))] {
-            let asked = move_messages(request(limit, rate), String::new());
+            let asked = move_messages(request(limit, rate), Operator::default());
             assert_eq!(
                 asked.err().map(|f| f.reason),
                 Some(ReasonCode::OPTIONS_ERROR)
             );
         }
-        let asked = move_messages(request(None, None), String::new()).unwrap();
+        let asked = move_messages(request(None, None), Operator::default()).unwrap();
         assert!(asked.limit.is_none() && asked.rate.is_none());
     }
 }

@@ -20,7 +20,7 @@ use tonic::{Request, Status};
 use super::failover::{Run, sum};
 use super::pause::Pause;
 use super::{MoveStream, asked};
-use crate::services::admin::AdminService;
+use crate::services::admin::{AdminService, Operator};
 
 /// How long a member has for its first answer, a failover included.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -38,7 +38,7 @@ pub(super) async fn start(
     let (metadata, extensions, request) = request.into_parts();
     let (order, previewed) = (request.request.unwrap_or_default(), request.last_positions);
     let admit = |order: &pb::MoveMessagesRequest| {
-        service.admit(&Request::from_parts(
+        service.admit_operator(&Request::from_parts(
             metadata.clone(),
             extensions.clone(),
             order.clone(),
@@ -62,7 +62,8 @@ pub(super) async fn start(
     let operation =
         asked::operation_id().map_err(|it| CallError::new(it.reason, None, None).to_status())?;
     let mut pause = Pause::new(service.server.replication(), names, operation);
-    let mut further = Box::pin(pause.begin(&order))
+    let view = parts.first().map(|(who, _)| who.view.clone());
+    let mut further = Box::pin(pause.begin(&order, &view.unwrap_or_default()))
         .await
         .map_err(|(member, why)| of_member(&status(why, &member), member.as_str(), UNCHANGED))?;
     let (mut waiting, mut last_positions) = (VecDeque::new(), BTreeMap::new());
@@ -96,7 +97,7 @@ pub(super) async fn start(
 async fn prepare(
     service: &AdminService,
     part: &pb::MoveMessagesRequest,
-    who: &str,
+    who: &Operator,
 ) -> Result<Run, Status> {
     let run = Box::pin(Run::prepare(service, part, who));
     let run = tokio::time::timeout(START_TIMEOUT, run).await;

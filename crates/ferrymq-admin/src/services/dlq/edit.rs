@@ -12,6 +12,7 @@ use similar::TextDiff;
 
 use super::pages::page;
 use super::{asked, reading};
+use crate::services::admin::Operator;
 
 /// Bytes of a difference that are kept.
 const DIFFERENCE_LENGTH_MAX: usize = 8 * 1024;
@@ -23,18 +24,35 @@ const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) async fn run(
     connection: &Connection,
     request: pb::EditMessageRequest,
-    who: String,
+    who: Operator,
+    dry_run: bool,
+) -> Result<pb::PreviewEditResponse, Failure> {
+    if who.view.is_limited() && request.target.is_empty() {
+        // The new content is the operator's, so its origin needs PUT. Only a dry run tells which queue that is.
+        let preview = Box::pin(edit(connection, request.clone(), &who, true));
+        let origin = preview.await?.target;
+        let (queue, queue_manager) = origin.split_once('@').unwrap_or((&origin, ""));
+        who.view.require_put(queue, queue_manager)?;
+    }
+    Box::pin(edit(connection, request, &who, dry_run)).await
+}
+
+async fn edit(
+    connection: &Connection,
+    request: pb::EditMessageRequest,
+    who: &Operator,
     dry_run: bool,
 ) -> Result<pb::PreviewEditResponse, Failure> {
     let order = Move {
         dry_run,
-        ..asked::edit(request, who)?
+        ..asked::edit(request, who.name.clone())?
     };
     let mut lookup = order.clone();
     let MoveTo::Edited(edited) = std::mem::replace(&mut lookup.to, MoveTo::Here) else {
         return Err(unexpected());
     };
     let mut operation = Operation::default();
+    operation.putter = who.view.putter();
     let found = page(connection, lookup, &mut operation).await?.found;
     let item = found.first().ok_or(ReasonCode::NO_MSG_AVAILABLE)?;
     let original = reading::load(connection, item)

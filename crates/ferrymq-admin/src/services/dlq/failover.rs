@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 
 use super::MoveStream;
 use super::relay::{self, Steps};
-use crate::services::admin::{AdminService, Place, passed_on};
+use crate::services::admin::{AdminService, Operator, Place};
 
 /// How long a move waits for a successor.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -26,7 +26,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) async fn start(
     service: &AdminService,
     request: &pb::MoveMessagesRequest,
-    who: &str,
+    who: &Operator,
 ) -> Result<MoveStream, Status> {
     let run = Run::prepare(service, request, who).await?;
     Ok(Box::pin(futures::stream::try_unfold(run, Run::next)))
@@ -45,7 +45,7 @@ pub(super) fn explain(status: Status) -> Status {
 pub(super) struct Run {
     service: AdminService,
     request: pb::MoveMessagesRequest,
-    who: String,
+    who: Operator,
     checkpoint: Option<pb::MoveCheckpoint>,
     /// The counts up to the checkpoint at which this attempt began.
     earlier: pb::MoveMessagesResponse,
@@ -60,12 +60,12 @@ impl Run {
     pub(super) async fn prepare(
         service: &AdminService,
         request: &pb::MoveMessagesRequest,
-        who: &str,
+        who: &Operator,
     ) -> Result<Self, Status> {
         let mut run = Self {
             service: service.clone(),
             request: request.clone(),
-            who: who.to_owned(),
+            who: who.clone(),
             checkpoint: None,
             earlier: pb::MoveMessagesResponse::default(),
             progress: None,
@@ -119,7 +119,7 @@ impl Run {
                     request: Some(request),
                     checkpoint,
                 };
-                let steps = client.continue_move(passed_on(request, &self.who)).await?;
+                let steps = client.continue_move(self.who.pass_on(request)).await?;
                 Ok(steps.into_inner().boxed())
             }
         }

@@ -1,8 +1,10 @@
 //! Redrive jobs, from the wire and to it.
 
 use ferrymq_engine::{Failure, JobControl, request};
+use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::engine_thread::handle::Connection;
+use ferrymq_runtime::security::View;
 use ferrymq_types::{JobFilter, JobOrder, JobRow, ReasonCode, Sequence, Timestamp};
 
 use super::asked::{expiry_of, filter_of, optional_queue, queue};
@@ -73,6 +75,7 @@ pub(super) async fn plan(
 pub(super) async fn control(
     connection: &Connection,
     request: &pb::ControlJobRequest,
+    view: &View,
 ) -> Result<pb::Job, Failure> {
     let control = match request.control() {
         pb::JobControl::Start => JobControl::Start,
@@ -82,13 +85,28 @@ pub(super) async fn control(
         pb::JobControl::Unspecified => return Err(ReasonCode::OPTIONS_ERROR.into()),
     };
     let id = request.id;
+    if view.is_limited() {
+        let job = list(connection, view)
+            .await?
+            .into_iter()
+            .find(|it| it.id == id);
+        let job = job.ok_or_else(|| Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, &id))?;
+        view.require(&job.queue, Authority::Get)?;
+        if !job.target.is_empty() {
+            let text = "a job that names its target needs the role administrator or dlq-operator";
+            return Err(Failure::from(ReasonCode::NOT_AUTHORIZED).explained(text));
+        }
+    }
     let job = connection.ask(request::ControlJob { id, control }).await?;
     Ok(to_wire(&job))
 }
 
-pub(super) async fn list(connection: &Connection) -> Result<Vec<pb::Job>, Failure> {
+pub(super) async fn list(connection: &Connection, view: &View) -> Result<Vec<pb::Job>, Failure> {
     let jobs = connection.ask(request::Jobs).await?;
-    Ok(jobs.iter().map(to_wire).collect())
+    let jobs = jobs
+        .iter()
+        .filter(|job| view.shows(job.order.from.as_str()));
+    Ok(jobs.map(to_wire).collect())
 }
 
 /// Why a job cannot be planned, in words.

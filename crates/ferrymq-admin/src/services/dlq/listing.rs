@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ferrymq_engine::{Availability, DumpItem, Failure, Listing, MatchIds, Move, request};
+use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::authorities::is_dead_letter_queue;
 use ferrymq_runtime::engine_thread::handle::Connection;
@@ -13,6 +14,7 @@ use tokio::time::Instant;
 
 use super::asked::{self, Asked};
 use super::{pages, reading};
+use crate::services::admin::Operator;
 
 const MESSAGES_MAX: u32 = 500;
 /// Messages that the engine filters at once.
@@ -52,7 +54,7 @@ pub(super) async fn list(
 pub(super) async fn find(
     connection: &Connection,
     request: pb::FindMessagesRequest,
-    who: String,
+    who: Operator,
 ) -> Result<pb::FindMessagesResponse, Failure> {
     let filter = pb::MoveFilter {
         message_id: request.message_id,
@@ -68,10 +70,12 @@ pub(super) async fn find(
     if !(1..=MESSAGES_MAX).contains(&request.limit) {
         return Err(ReasonCode::OPTIONS_ERROR.into());
     }
-    let mut reader = Reader::new(connection, who);
+    let mut reader = Reader::new(connection, who.name);
     let objects = connection.queue_manager().objects();
     let mut found = pb::FindMessagesResponse::default();
-    for (searched, queue) in locate(connection, ids).await?.iter().enumerate() {
+    let mut queues = locate(connection, ids).await?;
+    queues.retain(|queue| who.view.allows(queue.as_str(), Authority::Browse));
+    for (searched, queue) in queues.iter().enumerate() {
         if searched >= SEARCHED_QUEUES_MIN && reader.is_late() {
             found.partial = true;
             break;

@@ -8,6 +8,7 @@ use ferrymq_engine::{Failure, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::engine_thread::handle::Connection;
 use ferrymq_runtime::failures::status;
+use ferrymq_runtime::security::View;
 use ferrymq_types::{AccountEntry, QueueName, ReasonCode, Timestamp};
 use tonic::Status;
 
@@ -22,6 +23,7 @@ const FOUND_MAX: u32 = 10_000;
 pub(crate) struct LogReader {
     connection: Connection,
     wanted: pb::ListAccountRequest,
+    view: View,
     /// The further filters of a search.
     search: pb::SearchLogRequest,
     found: VecDeque<Arc<AccountEntry>>,
@@ -30,10 +32,11 @@ pub(crate) struct LogReader {
 }
 
 impl LogReader {
-    pub(crate) fn new(connection: Connection, wanted: pb::ListAccountRequest) -> Self {
+    pub(crate) fn new(connection: Connection, wanted: pb::ListAccountRequest, view: View) -> Self {
         Self {
             connection,
             wanted,
+            view,
             search: pb::SearchLogRequest::default(),
             found: VecDeque::new(),
             after: Some(0),
@@ -67,7 +70,8 @@ impl LogReader {
             .filter(|_| page.len() == PAGE as usize);
         self.found.extend(
             page.into_iter()
-                .filter(|entry| is_wanted(&self.wanted, entry) && is_found(&self.search, entry)),
+                .filter(|entry| is_wanted(&self.wanted, entry) && is_found(&self.search, entry))
+                .filter(|entry| queues_of(entry).any(|queue| self.view.shows(queue))),
         );
         if self.wanted.newest > 0 {
             self.found
@@ -81,6 +85,7 @@ impl LogReader {
 pub(super) async fn search(
     connection: Connection,
     mut search: pb::SearchLogRequest,
+    view: View,
 ) -> Result<Vec<pb::ListAccountResponse>, Failure> {
     let wanted = search.entries.take().unwrap_or_default();
     if !(1..=FOUND_MAX).contains(&wanted.newest) {
@@ -89,7 +94,7 @@ pub(super) async fn search(
     search.user = search.user.map(|user| user.to_lowercase());
     let mut reader = LogReader {
         search,
-        ..LogReader::new(connection, wanted)
+        ..LogReader::new(connection, wanted, view)
     };
     while let Some(after) = reader.after {
         reader.read_page(after).await?;
@@ -111,11 +116,12 @@ fn is_found(search: &pb::SearchLogRequest, entry: &AccountEntry) -> bool {
         && user.is_none_or(|user| entry.who.to_lowercase().contains(user))
 }
 
+fn queues_of(entry: &AccountEntry) -> impl Iterator<Item = &str> {
+    entry.to.as_deref().into_iter().chain([entry.from.as_str()])
+}
+
 fn is_wanted(wanted: &pb::ListAccountRequest, entry: &AccountEntry) -> bool {
-    let is_of = |queue: &str| {
-        let mut names = entry.to.as_deref().into_iter().chain([entry.from.as_str()]);
-        names.any(|name| QueueName::are_same(name, queue))
-    };
+    let is_of = |queue: &str| queues_of(entry).any(|name| QueueName::are_same(name, queue));
     wanted
         .message_id
         .as_ref()

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use ferrymq_engine::{
     DumpItem, Failure, Move, MoveTo, MovedPage, Operation, REMOVED_QUEUE, Survey, request,
 };
+use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::engine_thread::handle::{Connection, unexpected};
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
@@ -73,6 +74,9 @@ impl Pages {
             self.connection.ask(request::RetrySources).await?
         };
         self.sources = queues.into();
+        let view = &self.asked.view;
+        self.sources
+            .retain(|queue| view.allows(queue.as_str(), Authority::Get));
         if let Some(at) = &self.continues_at {
             // The order must be the same on every replica, whichever queues are empty by then.
             self.sources.retain(|queue| queue.as_str() >= at.as_str());
@@ -323,6 +327,8 @@ impl Moving {
                 target != order.from.as_str() && !operation.published.contains(target)
             }),
         };
+        // An undo needs a role. The message log has the id.
+        let is_undoable = is_undoable && !self.pages.asked.view.is_limited();
         sum.operation = operation_text(
             operation
                 .id

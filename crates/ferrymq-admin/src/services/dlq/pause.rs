@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use ferrymq_cluster::replication::Replication;
 use ferrymq_engine::Failure;
+use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use ferrymq_proto::member_v1::PauseCall;
 use ferrymq_proto::member_v1::pause_call::Step;
+use ferrymq_runtime::security::View;
 use ferrymq_types::QueueManagerName;
 
 use super::asked;
+use crate::services::admin::Operator;
 
 /// Names by member.
 type Listed = BTreeMap<String, Vec<String>>;
@@ -62,8 +65,9 @@ impl Pause {
     pub(super) async fn begin(
         &mut self,
         order: &pb::MoveMessagesRequest,
+        view: &View,
     ) -> Result<Listed, Silent> {
-        let undone = asked::move_messages(order.clone(), String::new())
+        let undone = asked::move_messages(order.clone(), Operator::default())
             .ok()
             .and_then(|it| it.operation.of_operation);
         let is_undo = order.all_queues && matches!(order.to, Some(To::Back(_)));
@@ -77,8 +81,9 @@ impl Pause {
         } else if let Some(id) = undone {
             own = self.ask(&self.members, Step::UndoSources(id)).await?;
         }
+        let sources = BTreeSet::from_iter(own.values().flatten().cloned()).into_iter();
         self.queues
-            .extend(BTreeSet::from_iter(own.values().flatten().cloned()));
+            .extend(sources.filter(|queue| view.allows(queue, Authority::Get)));
         let mut further = self.ask(&self.members, Step::Pause(self.operation)).await?;
         self.ask(&self.members, Step::Flush(true)).await?;
         for (member, queues) in &mut further {

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 
 use super::pages::{Moving, Pages};
 use super::{asked, failover, log_move, operation_text};
-use crate::services::admin::{AdminService, Place};
+use crate::services::admin::{AdminService, Operator, Place};
 
 pub(super) type Steps = BoxStream<'static, Result<pb::ContinueMoveResponse, Status>>;
 
@@ -36,7 +36,7 @@ impl MoveRelay for RelayService {
         &self,
         request: Request<pb::ContinueMoveRequest>,
     ) -> Result<Response<Steps>, Status> {
-        let who = self.0.admit(&request)?;
+        let who = self.0.admit_operator(&request)?;
         let request = request.into_inner();
         let mut order = request.request.unwrap_or_default();
         match self.0.route(&mut order.queue_manager).await? {
@@ -53,7 +53,7 @@ pub(super) async fn start(
     handle: &QueueManagerHandle,
     request: pb::MoveMessagesRequest,
     checkpoint: Option<pb::MoveCheckpoint>,
-    who: String,
+    who: Operator,
 ) -> Result<Steps, Status> {
     let asked = asked::move_messages(request, who);
     let asked = asked.map_err(|failure| *status(failure, handle.name()))?;

@@ -137,7 +137,7 @@ pub(in crate::console) async fn list(visit: Visit) -> Result<Page> {
     });
     let (shown, pager) = visit.paginate(&objects)?;
     let snapshot = if family == Family::Subscription {
-        Some(visit.snapshot().await?)
+        Some(visit.snapshot().await)
     } else {
         None
     };

@@ -108,7 +108,7 @@ async fn matching_objects<'a>(
 }
 
 pub(in crate::console) async fn search(visit: Visit) -> Result<Page> {
-    let snapshot = visit.snapshot().await?;
+    let snapshot = visit.snapshot().await;
     let search = list::search_text(&visit);
     let mut samples: Vec<_> = snapshot.available().collect();
     samples.retain(|_| !search.is_empty());

@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use ferrymq_authority::Permission;
 use ferrymq_operations::{Operations as _, Reach, job_request, refused_count};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
@@ -307,10 +306,14 @@ pub(super) async fn purge_messages(
     responses((status = 200, description = "Oldest first, without dry runs", body = List<Job>)),
 )]
 pub(super) async fn list_jobs(call: Call, Query(paging): Query<Paging>) -> Result<Json<List<Job>>> {
-    call.caller.user.require(Permission::Display)?;
     let redrives = call.client.jobs(&call.qmgr).await?.into_iter();
     let redrives = redrives.map(|job| Job::of_redrive(&call.qmgr, job));
-    let operations = call.caller.app.operations.list().into_iter();
+    let operations = call
+        .caller
+        .app
+        .operations
+        .list(&*call.caller.user)
+        .into_iter();
     let operations = operations
         .filter(|operation| operation.queue_managers().contains(&call.qmgr))
         .map(|operation| Job::of_operation(&operation));
@@ -326,12 +329,11 @@ pub(super) async fn list_jobs(call: Call, Query(paging): Query<Paging>) -> Resul
     responses((status = 200, description = "The job", body = Job)),
 )]
 pub(super) async fn get_job(call: Call, Path(id): Path<String>) -> Result<Json<Job>> {
-    call.caller.user.require(Permission::Display)?;
     Ok(Json(match id.parse() {
         Ok(number) => Job::of_redrive(&call.qmgr, call.client.job(&call.qmgr, number).await?),
         Err(_) => {
-            call.caller.require_cached_status()?;
-            let operation = call.caller.app.operations.get(&id)?;
+            call.caller.check_address_for_cluster()?;
+            let operation = call.caller.app.operations.get(&id, &*call.caller.user)?;
             Job::for_user(&operation, call.caller.user.name())
         }
     }))

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ferrymq_client::admin_wire::UniformCluster;
-use ferrymq_operations::{Members, Operations as _};
+use ferrymq_client::admin_wire::{ListUniformClustersRequest, UniformCluster};
+use ferrymq_operations::{Members, Operations as _, Transport as _};
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
@@ -28,8 +28,11 @@ pub(crate) async fn connect(invocation: &mut Invocation) -> Result<Connected, Fa
 
 /// The queue manager's name, and its uniform cluster with only the other members, if there are any and the user may list them.
 async fn others(connected: &Connected) -> Option<(String, UniformCluster)> {
-    let all = connected.admin().uniform_clusters().await.ok()?;
-    let mut name = connected.queue_manager();
+    let queue_manager = connected.queue_manager();
+    let request = ListUniformClustersRequest { queue_manager };
+    let listed = connected.admin().call(request).await.ok()?;
+    let (mut name, all) = (listed.queue_manager, listed.clusters);
+    // An older node does not say which queue manager answered.
     if name.is_empty() && !all.is_empty() {
         name = queue_manager_name(connected).await.ok()?;
     }

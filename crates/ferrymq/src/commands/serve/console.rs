@@ -7,11 +7,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ferrymq_node::web::{WebApp, WebNode};
+use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
 use ferrymq_runtime::error::RunError;
 use ferrymq_runtime::security::{Gateway, SignedIn};
 use ferrymq_types::ReasonCode;
-use ferrymq_web::{Console, Interface, Node, PeerInfo, Principal, Role, Site};
+use ferrymq_web::{Console, Interface, Node, PeerInfo, Principal, Rights, Role, Site};
 use tonic::Status;
 use tonic::service::Routes;
 
@@ -226,6 +227,15 @@ impl Principal for User {
 
     fn roles(&self) -> &BTreeSet<Role> {
         self.user.roles()
+    }
+
+    fn rights(&self, queue_manager: &str) -> Option<Rights> {
+        let view = self.gateway.view(&self.user, queue_manager)?;
+        Some(Box::new(move |queue, wanted| view.allows(queue, wanted)))
+    }
+
+    fn has_any(&self, authority: Authority) -> bool {
+        self.gateway.has_any(&self.user, authority)
     }
 
     fn is_current(&self) -> bool {
