@@ -90,6 +90,25 @@ def test_the_last_administrator_is_asked_before_losing_access(cluster: Cluster) 
     cluster.cli("QM1", "auth", "role", "grant", "administrator", "administrator")
 
 
+def test_regression_an_explanation_without_a_channel_agrees_with_the_node(cluster: Cluster) -> None:
+    def explain(**fields: str) -> str:
+        query = {"queue": "ORDERS", "authority": "PUT"} | fields
+        return cluster.console("auditor").get("/console/security/explain", params=query).text
+
+    unknown = explain(user="app")
+    assert "Access is refused" not in unknown
+    assert "Not checked: the groups that a certificate" in unknown
+    assert "User app has the authority" in explain(user="app", groups="other, Applications")
+    subject = "CN=app,OU=Applications,O=FerryMQ"
+    assert "User app has the authority" in explain(user="app", subject=subject)
+    assert "Access is allowed, as user app" in explain(channel="APP.SVRCONN", subject=subject)
+    cluster.add_user("locked", "administrator")
+    cluster.cli("QM1", "auth", "user", "disable", "locked")
+    refused = explain(user="locked", groups="Applications")
+    assert "Access is refused" in refused
+    assert "the user is disabled" in refused
+
+
 def test_a_session_is_protected_and_ends_at_sign_out(cluster: Cluster) -> None:
     console = cluster.http()
     form = {

@@ -50,6 +50,7 @@ pub fn explain(
         dynamic_queues,
         request,
         steps: Vec::new(),
+        unchecked: Vec::new(),
     };
     let user = explanation
         .run()
@@ -58,6 +59,7 @@ pub fn explain(
         allowed: explanation.steps.iter().all(|step| step.passed),
         effective_user: user.unwrap_or_default(),
         steps: explanation.steps,
+        unchecked: explanation.unchecked,
     })
 }
 
@@ -69,6 +71,7 @@ struct Explanation<'a> {
     dynamic_queues: &'a BTreeSet<QueueName>,
     request: &'a pb::ExplainAccessRequest,
     steps: Vec<pb::AccessStep>,
+    unchecked: Vec<String>,
 }
 
 impl Explanation<'_> {
@@ -83,6 +86,7 @@ impl Explanation<'_> {
         let destination = Destination::parse(request, &objects, amqp)?;
         let wanted = wanted(request, destination.kind())?;
         let applicant = self.applicant()?;
+        self.unchecked = unchecked(request, &applicant.peer, is_rest);
         if !self.check_certificate(&applicant.peer) {
             return Ok(None);
         }
@@ -90,6 +94,14 @@ impl Explanation<'_> {
             _ if is_rest => self.admit_to_rest(&applicant),
             _ if !request.channel.is_empty() => self.admit(&applicant),
             Credentials::Valid(principal) => Some(Arc::clone(principal)),
+            Credentials::Invalid { user, cause } if self.has_account() => {
+                self.describe_denial(&applicant, Denial::invalid_credentials(user, cause));
+                None
+            }
+            // It may be the user of a certificate or a token.
+            Credentials::Invalid { .. } if applicant.own.name == request.user => {
+                Some(Arc::clone(&applicant.own))
+            }
             Credentials::Invalid { .. } => Some(assigned(&request.user)),
             Credentials::Absent => Some(Arc::clone(&applicant.own)),
         };
@@ -348,15 +360,14 @@ impl Explanation<'_> {
         );
     }
 
+    fn has_account(&self) -> bool {
+        let users = self.security.host.metadata().users();
+        users.contains_key(&self.request.user)
+    }
+
     fn describe_denial(&mut self, applicant: &Applicant, denial: Denial) {
         let channel = self.channel();
         let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
-        let exists = self
-            .security
-            .host
-            .metadata()
-            .users()
-            .contains_key(&self.request.user);
         let (check, remedy) = match denial.check {
             Check::ChannelNamed | Check::ChannelDefined => ("channel", format!("DEFINE {channel}")),
             Check::Enforceable { remedy } => ("channel", remedy),
@@ -386,7 +397,7 @@ impl Explanation<'_> {
                 "CONNAUTH",
                 "ferrymq auth user add NAME  # then connect with --user NAME".to_owned(),
             ),
-            Check::CredentialsValid if exists => {
+            Check::CredentialsValid if self.has_account() => {
                 ("CONNAUTH", format!("ferrymq auth user enable {user}"))
             }
             Check::CredentialsValid if user.contains(':') => (
@@ -396,9 +407,10 @@ impl Explanation<'_> {
             Check::UserNamed => ("CONNAUTH", format!("ALTER {channel} MCAUSER('guest')")),
             Check::CredentialsValid => ("CONNAUTH", format!("ferrymq auth user add {user}")),
         };
+        let has_channel = !["", REST_PROFILE].contains(&self.request.channel.as_str());
         for earlier in ["channel", "SSLPEER", "CHLAUTH"]
             .into_iter()
-            .take_while(|earlier| *earlier != check)
+            .take_while(|earlier| has_channel && *earlier != check)
         {
             self.pass(earlier, "passed");
         }
@@ -494,6 +506,35 @@ fn grant_command(objects: &QueueManager, refusal: &Refusal) -> String {
         quote(&refusal.user),
         words(&(&own | &refusal.missing))
     )
+}
+
+/// The checks of a real connection that this request cannot make, each with what it would take.
+fn unchecked(request: &pb::ExplainAccessRequest, peer: &PeerInfo, is_rest: bool) -> Vec<String> {
+    let (has_channel, has_certificate) = (!request.channel.is_empty(), peer.certificate.is_some());
+    let all = [
+        (
+            !has_channel,
+            "SSLPEER, CHLAUTH, CONNAUTH and MCAUSER, which can refuse the client or change its user; name a channel",
+        ),
+        (
+            !has_channel && !has_certificate && request.groups.is_empty(),
+            "the groups that a certificate or a token gives the user; name them, or the certificate",
+        ),
+        (
+            has_certificate && peer.chain.is_empty(),
+            "the certificate's CA, dates and revocation; give its file with `ferrymq auth explain --client-cert`",
+        ),
+        (
+            has_channel && !request.user.is_empty(),
+            "the password or token, which is taken as correct",
+        ),
+        (
+            has_channel && !is_rest && peer.tls,
+            "SSLCIPH and CERTLABL, which need a handshake",
+        ),
+    ];
+    let applying = all.into_iter().filter(|(applies, _)| *applies);
+    applying.map(|(_, text)| text.to_owned()).collect()
 }
 
 /// The command that admits this client past a record. It adds a narrower record where it can, so that others stay blocked.

@@ -230,6 +230,7 @@ pub(super) async fn explain(visit: Visit) -> Result<Page> {
         .field(visit.field("issuer", "Certificate issuer"))
         .field(visit.field("address", "IP address").example("127.0.0.1"))
         .field(visit.field("user", "User"))
+        .field(visit.field("groups", "Groups").example("Applications, pay"))
         .field(visit.field("queue", "Queue"))
         .field(
             visit
@@ -262,6 +263,10 @@ async fn decision(visit: &Visit) -> Result<Html> {
         issuer: text("issuer"),
         address: text("address"),
         user: text("user"),
+        groups: (visit.params.text("groups").split(','))
+            .map(|group| group.trim().to_owned())
+            .filter(|group| !group.is_empty())
+            .collect(),
         object: text("queue"),
         authorities: visit
             .params
@@ -290,13 +295,25 @@ async fn decision(visit: &Visit) -> Result<Html> {
         rows,
     )
     .prose(&["Why", "Command that would allow it"]);
-    let verdict = if decision.allowed {
-        ui::notice(
-            Tone::Good,
-            format!("Access is allowed, as user {}.", decision.effective_user),
-        )
-    } else {
-        ui::notice(Tone::Bad, "Access is refused.")
+    let user = &decision.effective_user;
+    let has_channel = visit.params.has("channel");
+    let verdict = match decision.allowed {
+        true if has_channel => {
+            ui::notice(Tone::Good, format!("Access is allowed, as user {user}."))
+        }
+        // Without a user, admission has failed, which no channel changes.
+        false if has_channel || user.is_empty() => ui::notice(Tone::Bad, "Access is refused."),
+        allowed => {
+            let has = if allowed { "has" } else { "lacks" };
+            let text = format!(
+                "User {user} {has} the authority. Enter a channel to see whether the node admits the client, and as which user."
+            );
+            ui::notice(Tone::Info, text)
+        }
     };
-    Ok(verdict + ui::card("Decision", table))
+    let unchecked = decision.unchecked.iter();
+    let unchecked: Html = unchecked
+        .map(|it| ui::note(format!("Not checked: {it}.")))
+        .collect();
+    Ok(verdict + unchecked + ui::card("Decision", table))
 }

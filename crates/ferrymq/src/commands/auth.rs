@@ -79,6 +79,9 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
             account.roles.join(", ")
         ))?;
     }
+    if account.disabled {
+        output.line("  but the user is disabled, and cannot connect")?;
+    }
     output.remark("add --via CHANNEL to check the certificate, CHLAUTH and CONNAUTH too");
     if !records_decide {
         output.remark("AUTHREC of the queue manager is not ENABLED: every admitted client has full application access");

@@ -21,12 +21,18 @@ pub(super) async fn run(invocation: &mut Invocation, args: ExplainArgs) -> Resul
             json!({ "check": step.check, "passed": step.passed, "detail": step.detail, "remedy": remedy })
         });
         let steps: Vec<_> = steps.collect();
-        return output.document(&json!({ "allowed": decision.allowed, "user": decision.effective_user, "steps": steps }));
+        return output.document(&json!({ "allowed": decision.allowed, "user": decision.effective_user, "steps": steps, "unchecked": decision.unchecked }));
     }
     for step in &decision.steps {
         let verdict = if step.passed { "ok" } else { "REFUSED" };
         output.line(&format!("{:<12} {verdict:<8} {}", step.check, step.detail))?;
     }
+    output.lines(
+        decision
+            .unchecked
+            .iter()
+            .map(|it| format!("Not checked: {it}")),
+    )?;
     if decision.allowed {
         return output.line(&format!("Allowed, as user '{}'.", decision.effective_user));
     }
