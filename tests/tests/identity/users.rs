@@ -7,6 +7,7 @@ use ferrymq_tests::wait::until;
 use crate::identity::support::{
     Caller, PASSWORD, add_user, cli, cli_error, one_node, reason, run, start,
 };
+use crate::identity::web::Web;
 
 #[tokio::test]
 async fn users_are_replicated_and_survive_a_snapshot_and_a_crash() {
@@ -91,6 +92,35 @@ async fn a_change_ends_the_affected_connections_and_no_others() {
         0
     );
     bystander.assert_closes_normally().await;
+}
+
+#[tokio::test]
+async fn regression_disabling_a_user_refuses_a_certificate_of_that_name() {
+    let nodes = Nodes::prepare(1, false).await;
+    nodes.configure(1, "auth", r#"role_peers = { auditor = ["CN=other"] }"#);
+    let web = Web::start(nodes).await;
+    let nodes = &web.nodes;
+    run(nodes, 1, "ALTER QMGR CONNAUTH(' ')").await;
+    let connect = async |name| Caller::connect(nodes, 1, Some(name)).await;
+    let session = connect("app").await.session().await;
+    let certificate = ["--cert", "other.crt", "--key", "other.key"];
+    for (change, expected) in [("disable", (2035, 2035, 401)), ("enable", (0, 0, 200))] {
+        for user in ["app", "other"] {
+            if change == "disable" {
+                add_user(nodes, user);
+            }
+            cli(nodes, &format!("auth user {change} {user}"));
+        }
+        let results = (
+            connect("app").await.put().await,
+            reason(connect("other").await.who_am_i().await),
+            web.call("/api/v1/queues", &certificate).0,
+        );
+        assert_eq!(results, expected, "{change}");
+        let explain = "auth explain - Q --via APP --client-cert app.crt --need put -o json";
+        assert_eq!(json(&cli(nodes, explain))["allowed"], change == "enable");
+    }
+    session.assert_cut_off().await;
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ use ferrymq_types::{ChannelName, ReasonCode};
 use tracing::warn;
 
 use super::principal::{Credentials, Mechanism, Principal};
-use super::{error, refused, subject};
+use super::{Security, error, refused, subject};
 use crate::audit::{Action, Actor};
 
 /// Definitions of this prefix are templates: nobody connects through one.
@@ -46,6 +46,8 @@ pub(super) enum Check {
     AuthInfo,
     CredentialsSent,
     CredentialsValid,
+    /// The certificate has the name of this disabled user.
+    UserEnabled(String),
     UserNamed,
     Role,
 }
@@ -106,7 +108,7 @@ impl Denial {
             Check::Rule(_) => ("AMQ9777E", false),
             Check::BlockedUser { .. } => ("AMQ9776E", false),
             Check::CredentialsSent => ("FMQ9301E", true),
-            Check::CredentialsValid => ("FMQ9302E", false),
+            Check::CredentialsValid | Check::UserEnabled(_) => ("FMQ9302E", false),
             Check::UserNamed => ("FMQ9312E", true),
             Check::Role => ("FMQ9001E", true),
         };
@@ -160,7 +162,12 @@ pub(super) struct Admitted<'a> {
 
 impl Applicant {
     /// Runs every check in order, except those of the TLS handshake.
-    pub(super) fn admit<'a>(&self, objects: &'a QueueManager) -> Result<Admitted<'a>, Denial> {
+    pub(super) fn admit<'a>(
+        &self,
+        security: &Security,
+        objects: &'a QueueManager,
+    ) -> Result<Admitted<'a>, Denial> {
+        check_enabled(security, &self.own)?;
         let channel = self.find_channel(objects)?;
         if let Some(channel) = channel {
             check_scope(
@@ -328,6 +335,19 @@ impl Mapping<'_> {
             );
         }
     }
+}
+
+/// Refuses a certificate that has the name of a disabled user, whatever else its holder sends.
+pub(super) fn check_enabled(security: &Security, own: &Principal) -> Result<(), Denial> {
+    let is_disabled = || {
+        let users = security.host.metadata().users();
+        users.get(&own.name).is_some_and(|account| account.disabled)
+    };
+    if own.mechanism == Mechanism::Certificate && is_disabled() {
+        let cause = format!("the certificate's user '{}' is disabled", own.name);
+        return Err(Denial::new(Check::UserEnabled(own.name.clone()), cause));
+    }
+    Ok(())
 }
 
 /// A user that a channel or a record names. It has no groups and no roles.

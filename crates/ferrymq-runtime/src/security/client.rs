@@ -184,7 +184,7 @@ pub fn refuse_credentials(
     let denials = queue_managers.iter().map(|objects| {
         let channel = select_amqp_channel(objects, port, |_| false).ok()?;
         let applicant = amqp_applicant(security, channel, call, peer);
-        let denial = applicant.admit(objects).err()?;
+        let denial = applicant.admit(security, objects).err()?;
         matches!(denial.check, Check::CredentialsValid).then_some((objects, applicant, denial))
     });
     let all: Option<Vec<_>> = denials.collect();
@@ -251,7 +251,7 @@ pub fn authorize_redirect(
             applicant.is_amqp = false;
             channels.clear();
         }
-        let Err(denial) = admit_elsewhere(&applicant, &objects) else {
+        let Err(denial) = admit_elsewhere(security, &applicant, &objects) else {
             return Ok(());
         };
         channel = channels.pop();
@@ -271,8 +271,12 @@ pub fn authorize_redirect(
 }
 
 /// Every check but those of the TLS handshake, which the client repeats at the other node.
-fn admit_elsewhere(applicant: &Applicant, objects: &QueueManager) -> Result<(), Denial> {
-    let user = applicant.admit(objects)?.mapping.user;
+fn admit_elsewhere(
+    security: &Security,
+    applicant: &Applicant,
+    objects: &QueueManager,
+) -> Result<(), Denial> {
+    let user = applicant.admit(security, objects)?.mapping.user;
     let access = Access::through_channel(user.roles.clone());
     if Asker::new(user.to_user(), String::new(), access, None).could_connect(objects) {
         return Ok(());
@@ -301,7 +305,7 @@ pub(super) fn admit_operator(
                 own: Arc::new(Principal::of_peer(peer, &security.certificate_roles)),
                 credentials: call.credentials.clone(),
             };
-            admit(&applicant, objects)?.mapping.user
+            admit(security, &applicant, objects)?.mapping.user
         }
     };
     // A channel that does not adopt the credentials must neither make the caller an administrator nor lift the limits of a role.
@@ -385,7 +389,7 @@ fn admit_connection(
             .map_or_else(own_name, str::to_owned);
         denial.report(&security.actor(&name, call.origin), action)
     };
-    let admitted = admit(&applicant, &objects).map_err(deny)?;
+    let admitted = admit(security, &applicant, &objects).map_err(deny)?;
     if let Some(channel) = admitted.channel {
         check_label(&objects, &channel.base, peer).map_err(deny)?;
     }
@@ -410,8 +414,12 @@ fn admit_connection(
     Ok(client)
 }
 
-fn admit<'a>(applicant: &Applicant, objects: &'a QueueManager) -> Result<Admitted<'a>, Denial> {
-    let admitted = applicant.admit(objects)?;
+fn admit<'a>(
+    security: &Security,
+    applicant: &Applicant,
+    objects: &'a QueueManager,
+) -> Result<Admitted<'a>, Denial> {
+    let admitted = applicant.admit(security, objects)?;
     if let Some(channel) = admitted.channel {
         check_cipher_spec(&channel.base, &applicant.peer)?;
     }
@@ -438,7 +446,7 @@ fn require_admission(
         let objects = security
             .objects(&queue_manager)
             .ok_or("the queue manager was deleted")?;
-        let admitted = admit(&applicant, &objects).map_err(|denial| denial.cause);
+        let admitted = admit(&security, &applicant, &objects).map_err(|denial| denial.cause);
         let checked = admitted.and_then(|admitted| {
             authenticated(&applicant, &admitted)
                 .map_or(Ok(()), |user| security.authenticator.check_account(user))

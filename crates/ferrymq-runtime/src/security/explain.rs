@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Security;
 use super::admission::{
-    Admitted, Applicant, Check, Denial, apply_rest_rules, assigned, only_warns,
+    Admitted, Applicant, Check, Denial, apply_rest_rules, assigned, check_enabled, only_warns,
 };
 use super::principal::{Credentials, Principal};
 use super::{error, select_amqp_channel, subject};
@@ -88,6 +88,10 @@ impl Explanation<'_> {
         let applicant = self.applicant()?;
         self.unchecked = unchecked(request, &applicant.peer, is_rest);
         if !self.check_certificate(&applicant.peer) {
+            return Ok(None);
+        }
+        if let Err(denial) = check_enabled(self.security, &applicant.own) {
+            self.describe_denial(&applicant, denial);
             return Ok(None);
         }
         let principal = match &applicant.credentials {
@@ -249,7 +253,7 @@ impl Explanation<'_> {
 
     fn admit(&mut self, applicant: &Applicant) -> Option<Arc<Principal>> {
         let objects = self.handle.objects();
-        match applicant.admit(&objects) {
+        match applicant.admit(self.security, &objects) {
             Ok(admitted) => {
                 self.describe(applicant, &admitted);
                 Some(admitted.mapping.user)
@@ -367,7 +371,8 @@ impl Explanation<'_> {
 
     fn describe_denial(&mut self, applicant: &Applicant, denial: Denial) {
         let channel = self.channel();
-        let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
+        let quoted = |name: &str| format!("'{}'", name.replace('\'', "'\\''"));
+        let user = quoted(&self.request.user);
         let (check, remedy) = match denial.check {
             Check::ChannelNamed | Check::ChannelDefined => ("channel", format!("DEFINE {channel}")),
             Check::Enforceable { remedy } => ("channel", remedy),
@@ -404,13 +409,18 @@ impl Explanation<'_> {
                 "CONNAUTH",
                 format!("ferrymq auth user add {user} --no-password"),
             ),
+            Check::UserEnabled(name) => (
+                "certificate",
+                format!("ferrymq auth user enable {}", quoted(&name)),
+            ),
             Check::UserNamed => ("CONNAUTH", format!("ALTER {channel} MCAUSER('guest')")),
             Check::CredentialsValid => ("CONNAUTH", format!("ferrymq auth user add {user}")),
         };
         let has_channel = !["", REST_PROFILE].contains(&self.request.channel.as_str());
+        let are_made = has_channel && check != "certificate";
         for earlier in ["channel", "SSLPEER", "CHLAUTH"]
             .into_iter()
-            .take_while(|earlier| has_channel && *earlier != check)
+            .take_while(|earlier| are_made && *earlier != check)
         {
             self.pass(earlier, "passed");
         }

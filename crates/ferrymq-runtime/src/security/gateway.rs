@@ -24,7 +24,7 @@ use tonic::service::Routes;
 use tonic::transport::Channel;
 use tower::{ServiceExt as _, service_fn};
 
-use super::admission::{Denial, apply_rest_rules, check_address};
+use super::admission::{Denial, apply_rest_rules, check_address, check_enabled};
 use super::certificate_user::CertificateProof;
 use super::oidc::OidcClient;
 use super::operator::failure_delay;
@@ -68,10 +68,13 @@ impl SignedIn {
         &self.principal.roles
     }
 
-    /// As over gRPC, a certificate's user is independent of the accounts.
+    /// As over gRPC, an account can only lock a certificate's user out.
     fn is_current(&self, security: &Security) -> bool {
         match &self.certificate {
-            Some(certificate) => certificate.is_current(&security.host),
+            Some(certificate) => {
+                certificate.is_current(&security.host)
+                    && check_enabled(security, &self.principal).is_ok()
+            }
             None => security.authenticator.is_current(&self.principal),
         }
     }
@@ -334,7 +337,7 @@ impl Gateway {
     /// Signs in the user that the connection's client certificate names, with the roles of `[auth]`.
     ///
     /// # Errors
-    /// 2035 if there is no certificate, or if it has neither a role nor a user name from a CA that is trusted for applications.
+    /// 2035 if there is no certificate, if its user is disabled, or if it has neither a role nor a user name from a CA that is trusted for applications.
     pub fn sign_in_with_certificate(
         &self,
         peer: &PeerInfo,
@@ -353,6 +356,8 @@ impl Gateway {
         }
         let origin = Origin::new(peer.address, interface);
         let actor = self.security.actor(&subject(peer), origin);
+        check_enabled(&self.security, &principal)
+            .map_err(|denial| denial.report(&actor, Action::SIGN_IN).to_status())?;
         actor.signed_in(principal.mechanism.as_str());
         Ok(SignedIn {
             principal: Arc::new(principal),

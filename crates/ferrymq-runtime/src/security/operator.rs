@@ -11,7 +11,7 @@ use ferrymq_transport::PeerInfo;
 use tonic::Request;
 
 use super::Security;
-use super::admission::{Check, Denial, check_address};
+use super::admission::{Check, Denial, check_address, check_enabled};
 use super::client::{Arrival, admit_operator};
 use super::operations::{Operation, Records, Target};
 use super::principal::{Credentials, Mechanism, Principal};
@@ -27,6 +27,12 @@ pub fn identify<T>(
 ) -> Result<(Arc<Principal>, Actor), CallError> {
     let call = Call::of(request)?;
     let actor = |name: &str| security.actor(name, call.origin);
+    let peer = request.extensions().get::<PeerInfo>();
+    let own = peer.map(|peer| (peer, Principal::of_peer(peer, &security.certificate_roles)));
+    if let Some((peer, own)) = &own {
+        check_enabled(security, own)
+            .map_err(|denial| denial.report(&actor(&subject(peer)), Action::SIGN_IN))?;
+    }
     match &call.credentials {
         Credentials::Valid(principal) => {
             return Ok((Arc::clone(principal), actor(&principal.name)));
@@ -38,8 +44,7 @@ pub fn identify<T>(
         }
         Credentials::Absent => {}
     }
-    let peer = request.extensions().get::<PeerInfo>().ok_or_else(refused)?;
-    let principal = Principal::of_peer(peer, &security.certificate_roles);
+    let (peer, principal) = own.ok_or_else(refused)?;
     if principal.mechanism == Mechanism::Local {
         let actor = actor(&principal.name);
         check_local(security).map_err(|denial| denial.report(&actor, Action::SIGN_IN))?;
@@ -62,9 +67,8 @@ pub fn has_role<T>(security: &Security, request: &Request<T>) -> bool {
         Credentials::Valid(principal) => !principal.roles.is_empty(),
         Credentials::Invalid { .. } => false,
         Credentials::Absent => peer.is_some_and(|peer| {
-            !Principal::of_peer(peer, &security.certificate_roles)
-                .roles
-                .is_empty()
+            let own = Principal::of_peer(peer, &security.certificate_roles);
+            !own.roles.is_empty() && check_enabled(security, &own).is_ok()
         }),
     })
 }
@@ -103,12 +107,16 @@ pub fn authorize_operation<T>(
     }
     let view = checked.map_err(|denial| denial.report(&actor, operation.to_action()))?;
 
-    if has_credentials
-        && !operation.changes_user
+    if !operation.changes_user
         && let Some(peer) = request.extensions().get::<PeerInfo>()
     {
         let security = Arc::clone(security);
-        call.keep(peer.require(move || security.authenticator.check_account(&principal)));
+        call.keep(peer.require(move || {
+            if has_credentials {
+                return security.authenticator.check_account(&principal);
+            }
+            check_enabled(&security, &principal).map_err(|denial| denial.cause)
+        }));
     }
     if operation.is_audited {
         actor.allowed(operation.to_action());

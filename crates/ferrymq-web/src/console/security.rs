@@ -124,7 +124,7 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
             .field(Field::checkbox("disabled", "Disabled", user.disabled))
             .field(Html::from(Field::checkbox(CONFIRMED, CONFIRMATION, false)).only_if(is_last));
         let edit = edit.primary("Save user", "update").beside(ui::note(
-            "Saving ends this user's sessions and connections. Disabling refuses the password and tokens, but not a certificate with this name.",
+            "Saving ends this user's sessions and connections. Disabling refuses the password, tokens and certificates with this name.",
         ));
         (
             format!("User {name}"),

@@ -138,7 +138,7 @@ pub(super) async fn submit(
     if params.text("action") == "certificate" {
         let user = app.node.sign_in_with_certificate(&peer, Interface::Console);
         let user = user.ok().filter(|user| user.sees_queues()).ok_or_else(|| {
-            let text = "this certificate has no role. Sign in with a password, or ask an administrator to add it to auth.admin_peers or auth.role_peers. Without a role, it needs a CHLAUTH record for SYSTEM.REST, CONNECT authority, and DSP for a queue.";
+            let text = "this certificate has no role, or its user is disabled. Sign in with a password, or ask an administrator to add it to auth.admin_peers or auth.role_peers. Without a role, it needs a CHLAUTH record for SYSTEM.REST, CONNECT authority, and DSP for a queue.";
             Error::new(StatusCode::UNAUTHORIZED, text)
         });
         return finish(&app, &peer, &params, user);

@@ -101,7 +101,7 @@ impl Caller {
         }
         let user = app.node.sign_in_with_certificate(peer, Interface::Rest);
         Ok(Self {
-            user: user.map_err(|_| refused("the client certificate has no role and names no user; send an Authorization header"))?,
+            user: user.map_err(|_| refused("the client certificate has no role and names no user, or its user is disabled; send an Authorization header"))?,
             app,
             proof: Proof::Certificate,
             address: peer.address,

@@ -62,7 +62,7 @@ pub(crate) enum UserCommand {
         #[arg(long, value_name = "GROUP")]
         remove: Vec<String>,
     },
-    /// Refuse a user's password and tokens
+    /// Refuse a user's password, tokens and certificates
     Disable {
         /// User name
         name: String,

@@ -104,7 +104,7 @@ async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> R
     let updated = call(invocation, change).await?;
     if let Some(name) = disabled {
         invocation.output.remark(&format!(
-            "warning: this refuses only the password and tokens of {name}. A certificate with CN={name}, or an MCAUSER of that name, still works: revoke the certificate, or block the user with SET CHLAUTH TYPE(BLOCKUSER)"
+            "warning: this refuses the password and tokens of {name}, and every certificate with CN={name}. An MCAUSER of that name still works: block it with SET CHLAUTH TYPE(BLOCKUSER)"
         ));
     }
     report(invocation, "Updated", &updated.user.unwrap_or_default())
