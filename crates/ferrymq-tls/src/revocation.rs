@@ -178,7 +178,10 @@ pub(crate) fn orderings(lists: &[RevocationList]) -> Result<Vec<Vec<&RevocationL
     Ok(orderings)
 }
 
-fn parse_list<'a>(path: &Path, der: &'a [u8]) -> Result<CertificateRevocationList<'a>, TlsError> {
+pub(crate) fn parse_list<'a>(
+    path: &Path,
+    der: &'a [u8],
+) -> Result<CertificateRevocationList<'a>, TlsError> {
     match CertificateRevocationList::from_der(der) {
         Ok(([], list)) => Ok(list),
         Ok(_) | Err(_) => Err(TlsError::content(path, "a revocation list is damaged")),

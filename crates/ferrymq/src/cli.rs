@@ -636,6 +636,14 @@ pub(crate) enum CertCommand {
         #[command(flatten)]
         leaf: LeafArgs,
     },
+    /// Add a certificate to the revocation list of its CA, DIR/ca.crl
+    Revoke {
+        /// The certificate
+        file: PathBuf,
+        /// Directory of the CA that issued it, with ca.crt and ca.key
+        #[arg(long, value_name = "DIR", default_value = ".")]
+        dir: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]

@@ -1,4 +1,4 @@
-//! A small certificate authority for try-outs, tests and sites without one: `ferrymq cert ca`, `server`, `client`.
+//! A small certificate authority for try-outs, tests and sites without one: `ferrymq cert ca`, `server`, `client`, `revoke`.
 //!
 //! Keys are ECDSA P-256. A subject is written as it appears in a peer pattern, `CN=QM1,OU=Queue Managers,O=FerryMQ`, and its certificate
 //! then matches that text as SSLPEER.
@@ -6,6 +6,7 @@
 mod der;
 mod store;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +24,7 @@ use time::OffsetDateTime;
 
 use crate::certificate::{PeerCertificate, parse};
 use crate::error::TlsError;
-use crate::files;
+use crate::{files, revocation};
 use der::{encode_name, replace_and_sign};
 
 /// How long an authority's certificate is valid unless said otherwise, in days.
@@ -288,6 +289,53 @@ impl Authority {
             .map_err(TlsError::Create)?;
         let names: [&[u8]; 2] = [&self.name, &encode_name(subject)?];
         issued(draft.der(), names, self.issuer.key(), &key)
+    }
+
+    /// The revocation list in the file `list`, if there is one, with the certificate in the file `certificate` added, as PEM.
+    /// It is valid as long as the authority, because an outdated list refuses every certificate.
+    ///
+    /// # Errors
+    /// [`TlsError::Content`] if either file is from another authority; [`TlsError::Read`], [`TlsError::Create`].
+    pub fn revoke(
+        &self,
+        certificate: &Path,
+        list: &Path,
+        now: Timestamp,
+    ) -> Result<String, TlsError> {
+        let own = &self.certificate;
+        let foreign = |path: &Path| {
+            let problem = format!(
+                "it was not issued by {}; name the directory of its CA",
+                own.subject
+            );
+            TlsError::content(path, problem)
+        };
+        let (mut serials, mut number) = (BTreeSet::new(), 1);
+        if list.exists() {
+            for der in files::load_revocation_lists(list)? {
+                let earlier = revocation::parse_list(list, &der)?;
+                if earlier.issuer().as_raw() != self.name {
+                    return Err(foreign(list));
+                }
+                let entries = earlier.iter_revoked_certificates();
+                serials.extend(entries.map(|it| it.raw_serial().to_vec()));
+                let last = earlier.crl_number().and_then(|it| u64::try_from(it).ok());
+                number = number.max(last.unwrap_or(0).saturating_add(1));
+            }
+        }
+        let chain = files::load_certificates(certificate, None)?;
+        let leaf = chain.first().and_then(|der| parse(der));
+        let leaf = leaf.filter(|it| it.issuer().as_raw() == self.name && !it.is_ca());
+        serials.insert(
+            leaf.ok_or_else(|| foreign(certificate))?
+                .raw_serial()
+                .to_vec(),
+        );
+        let validity = Validity {
+            not_after: own.not_after,
+            ..Validity::days(now, 0)
+        };
+        self.revocation_list(&Vec::from_iter(serials), number, validity)
     }
 
     /// Signs a list of the certificates, by serial number, that are no longer good, as PEM. `number` must grow from list to list.

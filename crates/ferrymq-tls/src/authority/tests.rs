@@ -409,3 +409,30 @@ fn sec_k1_only_forward_secret_authenticated_suites_and_no_resumption() {
     assert_eq!(server.alpn_protocols, [b"h2".to_vec()]);
     assert_eq!(client.alpn_protocols, [b"h2".to_vec()]);
 }
+
+#[test]
+fn a_revocation_keeps_the_earlier_ones_and_refuses_a_foreign_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    let paths = |name| CertificatePaths::in_directory(directory.path(), name);
+    let now = Timestamp::from_millis(1_800_000_000_000);
+    let subject = |name: &str| parse_subject(&format!("CN={name}")).unwrap();
+    let validity = Validity::days(now, 30);
+    let [own, foreign] = ["own", "foreign"].map(|name| {
+        let created = Authority::create(&subject(name), validity).unwrap();
+        created.write(&paths(name)).unwrap();
+        Authority::load(&paths(name)).unwrap()
+    });
+    for name in ["a", "b"] {
+        let issued = own.issue_client(&subject(name), validity).unwrap();
+        issued.write(&paths(name)).unwrap();
+    }
+    let list = directory.path().join("ca.crl");
+    assert!(foreign.revoke(&paths("a").certificate, &list, now).is_err());
+    for (name, entries) in [("a", 1), ("b", 2), ("a", 2)] {
+        let pem = own.revoke(&paths(name).certificate, &list, now).unwrap();
+        std::fs::write(&list, pem).unwrap();
+        let loaded = revocation::load(std::slice::from_ref(&list), &[]).unwrap();
+        assert_eq!(loaded[0].entries, entries);
+        assert_eq!(loaded[0].next_update, Some(validity.not_after));
+    }
+}

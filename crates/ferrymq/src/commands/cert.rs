@@ -2,8 +2,9 @@
 
 mod inspect;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use ferrymq_journal::{Writers, replace_file};
 use ferrymq_tls::TlsError;
 use ferrymq_tls::authority::{
     AUTHORITY_DAYS_DEFAULT, Authority, CertificatePaths, Issued, LEAF_DAYS_DEFAULT, Validity,
@@ -30,6 +31,7 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
     let (issued, paths, dn) = match command {
         CertCommand::Inspect { file } => return inspect::inspect(invocation, file),
         CertCommand::MatchPeer { peer } => return inspect::match_peer(invocation, peer),
+        CertCommand::Revoke { file, dir } => return revoke(invocation, &file, &dir),
         CertCommand::Ca { dn, dir } => {
             let validity = Validity::days(now(), AUTHORITY_DAYS_DEFAULT);
             let issued = Authority::create(&parse_subject(&dn)?, validity)?;
@@ -38,22 +40,35 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
         }
         CertCommand::Server { leaf, san } => {
             let issued =
-                authority(&leaf)?.issue_server(&parse_subject(&leaf.dn)?, &san, validity)?;
+                authority(&leaf.dir)?.issue_server(&parse_subject(&leaf.dn)?, &san, validity)?;
             (issued, paths(&leaf, "server"), leaf.dn)
         }
         CertCommand::Client { leaf } => {
-            let issued = authority(&leaf)?.issue_client(&parse_subject(&leaf.dn)?, validity)?;
+            let issued = authority(&leaf.dir)?.issue_client(&parse_subject(&leaf.dn)?, validity)?;
             (issued, paths(&leaf, "client"), leaf.dn)
         }
     };
     write(invocation, &issued, paths, dn)
 }
 
-fn authority(leaf: &LeafArgs) -> Result<Authority, Failure> {
-    Ok(Authority::load(&CertificatePaths::in_directory(
-        &leaf.dir,
-        AUTHORITY_NAME,
-    ))?)
+fn authority(directory: &Path) -> Result<Authority, TlsError> {
+    Authority::load(&CertificatePaths::in_directory(directory, AUTHORITY_NAME))
+}
+
+fn revoke(invocation: &mut Invocation, certificate: &Path, dir: &Path) -> Result<(), Failure> {
+    let list = dir.join(format!("{AUTHORITY_NAME}.crl"));
+    let pem = authority(dir)?.revoke(certificate, &list, now())?;
+    replace_file(&list, Writers::Many, None, |it| {
+        it.write_all(pem.as_bytes())
+    })
+    .map_err(cannot("write", &list))?;
+    let output = &mut invocation.output;
+    output.remark("copy this list to every node, and name it in tls.crl; until then the certificate still works");
+    if output.is_text() {
+        output.line(&list.display().to_string())
+    } else {
+        output.document(&document! { list })
+    }
 }
 
 /// `OUT.crt` and `OUT.key`.
