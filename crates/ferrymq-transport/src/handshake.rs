@@ -82,6 +82,10 @@ impl Handshake {
         tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
         info.local_address = tcp.local_addr().ok();
         let ListenerSecurity::Tls(reloader) = &self.security else {
+            let local = info.local_address.unwrap_or(info.address);
+            info.is_own_user = crate::socket_owner::is_own_user(info.address, local)
+                .inspect_err(|error| tracing::warn!(%error, "cannot ask the kernel for the user of a loopback connection, so it is no administrator; allow AF_NETLINK sockets, or use TLS"))
+                .unwrap_or(false);
             let is_amqp = self.offers_amqp && begins_amqp(&tcp).await;
             return Ok(Some(Established::new(info.meter.attach(tcp), is_amqp)));
         };

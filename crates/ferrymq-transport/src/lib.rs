@@ -17,6 +17,7 @@ mod request_gzip;
 mod request_memory;
 mod slots;
 mod socket;
+mod socket_owner;
 
 pub use activity::Activity;
 pub use condition::Condition;

@@ -46,6 +46,8 @@ pub struct PeerInfo {
     pub certificate_label: Option<Arc<str>>,
     /// The effective user id of the peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
     pub os_user_id: Option<u32>,
+    /// On a listener without TLS: the kernel has shown that the peer's socket belongs to the user of this process.
+    pub is_own_user: bool,
     pub(crate) incomplete_bytes: Arc<AtomicUsize>,
     pub(crate) meter: Arc<Meter>,
     activity: Activity,
@@ -72,6 +74,7 @@ impl PeerInfo {
             cipher_suite: None,
             certificate_label: None,
             os_user_id: None,
+            is_own_user: false,
             incomplete_bytes: Arc::default(),
             meter: Arc::default(),
             activity: Activity::default(),

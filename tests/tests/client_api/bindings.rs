@@ -4,10 +4,11 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
+use std::process::Output;
 
 use ferrymq_proto::v1::{self, messaging_client::MessagingClient};
 use ferrymq_tests::cluster::{Nodes, binary};
-use ferrymq_tests::command_line::{Home, check};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check};
 use ferrymq_tests::traffic::put_to;
 use nix::unistd::{Uid, User};
 
@@ -81,14 +82,10 @@ async fn regression_administration_over_the_socket_names_the_listener_to_use() {
     }
 }
 
-#[tokio::test]
-async fn another_user_may_do_only_what_authority_records_allow() {
-    if !Uid::effective().is_root() {
-        return ferrymq_tests::skip::skipped("only root can start a client as another user");
-    }
-    let directory = tempfile::tempdir().unwrap();
-    fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).unwrap();
-    let program = directory.path().join("ferrymq");
+/// Returns a function that runs the command line as a user who has no account, and keeps our group.
+fn as_another_user(directory: &Path) -> impl Fn(&[&str], &str) -> Output {
+    fs::set_permissions(directory, Permissions::from_mode(0o755)).unwrap();
+    let program = directory.join("ferrymq");
     fs::hard_link(binary(), &program)
         .or_else(|_| fs::copy(binary(), &program).map(drop))
         .unwrap();
@@ -96,25 +93,48 @@ async fn another_user_may_do_only_what_authority_records_allow() {
     let libraries = ferrymq_tests::amqp::run(std::process::Command::new("ldd").arg(&program));
     for (name, found) in libraries.lines().filter_map(|line| line.split_once(" => ")) {
         let (library, _) = found.rsplit_once(" (").unwrap();
-        fs::copy(library, directory.path().join(name.trim())).unwrap();
+        fs::copy(library, directory.join(name.trim())).unwrap();
     }
-    let (nodes, url) = node_with_socket(directory.path()).await;
-    nodes.expect_logged(&["AMQ8077W"]);
-    // It has no account, and keeps our group, which is the socket's.
-    let run = |arguments: &[&str]| {
+    move |arguments, url| {
         let mut command = std::process::Command::new(&program);
         command
             .uid(54_321)
             .env_clear()
-            .env("LD_LIBRARY_PATH", directory.path())
-            .env("HOME", directory.path())
-            .current_dir(directory.path());
+            .env("LD_LIBRARY_PATH", directory)
+            .env("HOME", directory)
+            .current_dir(directory);
         command
             .args(arguments)
-            .args(["--url", &url])
+            .args(["--url", url])
             .output()
             .unwrap()
-    };
+    }
+}
+
+#[test]
+fn regression_without_tls_only_the_nodes_own_user_is_an_administrator() {
+    if !Uid::effective().is_root() {
+        return ferrymq_tests::skip::skipped("only root can start a client as another user");
+    }
+    let (home, directory) = (Home::new(), tempfile::tempdir().unwrap());
+    let (dev, run) = (Dev::start(&home), as_another_user(directory.path()));
+    let define = ["mqsc", "-e", "DEFINE QLOCAL(MINE)"];
+    let (_, refusal) = check(&run(&define, &dev.url), 20);
+    assert_has(&refusal, "only the node's own operating-system user");
+    dev.check(&define, 0);
+    check(&run(&["put", "MINE", "x"], &dev.url), 0);
+}
+
+#[tokio::test]
+async fn another_user_may_do_only_what_authority_records_allow() {
+    if !Uid::effective().is_root() {
+        return ferrymq_tests::skip::skipped("only root can start a client as another user");
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let (nodes, url) = node_with_socket(directory.path()).await;
+    nodes.expect_logged(&["AMQ8077W"]);
+    let other = as_another_user(directory.path());
+    let run = |arguments: &[&str]| other(arguments, &url);
     let refused = |arguments: &[&str]| {
         let output = run(arguments);
         assert!(

@@ -115,7 +115,8 @@ impl Rig {
         // Each is a connection of its own.
         let port = self.last_port.fetch_add(1, Ordering::Relaxed) + 1;
         let address = ([127, 0, 0, 1], port).into();
-        let peer = PeerInfo::new(address, None, CancellationToken::new());
+        let mut peer = PeerInfo::new(address, None, CancellationToken::new());
+        peer.is_own_user = true;
         let call = security::Call::authenticate(
             self.server.security(),
             &peer,

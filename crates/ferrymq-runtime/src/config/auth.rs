@@ -12,7 +12,7 @@ use super::ByteSize;
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct AuthConfig {
-    /// Certificates with the administrator role: `SSLPEER` patterns. On a plain-text loopback listener every caller has it.
+    /// Certificates with the administrator role: `SSLPEER` patterns. On a plain-text loopback listener the node's own user has it.
     pub admin_peers: Vec<String>,
     /// Certificates with other roles: `SSLPEER` patterns by role name.
     pub role_peers: BTreeMap<String, Vec<String>>,

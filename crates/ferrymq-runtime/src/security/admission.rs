@@ -190,8 +190,8 @@ impl Applicant {
         let check = match (channel, settings.client) {
             (Some(_), client) => client,
             (None, _) if self.peer.os_user_id.is_some() => settings.local,
-            // Loopback TCP is local, but leaving out the channel must not be a way around CHCKCLNT(REQUIRED). Every such caller is
-            // an administrator, so the default REQDADM would lock them all out.
+            // Loopback TCP is local, but leaving out the channel must not be a way around CHCKCLNT(REQUIRED). The node's own user
+            // is an administrator there, so the default REQDADM would lock it out.
             (None, CredentialCheck::Administrators) => {
                 settings.local.max(CredentialCheck::Optional)
             }

@@ -157,6 +157,7 @@ impl Explanation<'_> {
             }
         }
         let mut peer = PeerInfo::new(SocketAddr::new(address, 0), None, CancellationToken::new());
+        peer.is_own_user = true;
         peer.certificate = certificate(request)?.map(Arc::new);
         peer.chain = request
             .certificates
@@ -537,6 +538,10 @@ fn unchecked(request: &pb::ExplainAccessRequest, peer: &PeerInfo, is_rest: bool)
         (
             has_channel && !request.user.is_empty(),
             "the password or token, which is taken as correct",
+        ),
+        (
+            !peer.tls && request.user.is_empty(),
+            "the client's operating-system user, which is taken to be the node's own",
         ),
         (
             has_channel && !is_rest && peer.tls,

@@ -14,7 +14,7 @@ use super::Security;
 use super::admission::{Check, Denial, check_address, check_enabled};
 use super::client::{Arrival, admit_operator};
 use super::operations::{Operation, Records, Target};
-use super::principal::{Credentials, Mechanism, Principal};
+use super::principal::{Credentials, LOCAL, Mechanism, Principal};
 use super::{Call, View, refused, subject, targets};
 use crate::audit::{Action, Actor, Interface, Origin};
 use crate::authorities::is_dead_letter_queue;
@@ -235,10 +235,12 @@ fn check_roles(
         }
         let roles = Role::ALL.into_iter().filter(|role| role.allows(permission));
         let roles: Vec<&str> = roles.map(Role::as_str).collect();
-        Err(Denial::new(
-            Check::Role,
-            format!("{what} needs the role {}", roles.join(" or ")),
-        ))
+        let mut cause = format!("{what} needs the role {}", roles.join(" or "));
+        if principal.name == LOCAL && principal.mechanism == Mechanism::Local {
+            cause +=
+                " (without TLS, only the node's own operating-system user is an administrator)";
+        }
+        Err(Denial::new(Check::Role, cause))
     };
     let Some(permission) = operation.permission else {
         return match principal.mechanism {

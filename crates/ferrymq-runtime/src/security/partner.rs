@@ -107,12 +107,14 @@ fn check_member(
     peer: &PeerInfo,
 ) -> Result<(), Denial> {
     let host = &security.host;
-    // Without TLS there is one node, on loopback, where every caller is an administrator.
-    if host.tls().is_some()
-        && !host
+    // Without TLS there is one node, on loopback.
+    let is_node = match host.tls() {
+        Some(_) => host
             .network()
-            .is_a_node(&host.metadata().nodes(), Some(peer))
-    {
+            .is_a_node(&host.metadata().nodes(), Some(peer)),
+        None => peer.is_own_user,
+    };
+    if !is_node {
         let cause = format!(
             "this channel serves only the nodes of the cluster, and the peer has {}",
             subject(peer)

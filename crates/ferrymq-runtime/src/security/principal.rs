@@ -93,9 +93,10 @@ impl Principal {
     /// The identity that a connection has without credentials.
     pub(super) fn of_peer(peer: &PeerInfo, certificate_roles: &[(PeerPattern, Role)]) -> Self {
         if peer.os_user_id.is_none() && !peer.tls {
-            // The transport allows plain text on loopback only.
+            // The transport allows plain text on loopback only. The node's own user can change its files anyway.
+            let role = peer.is_own_user.then_some(Role::Administrator);
             return Self {
-                roles: [Role::Administrator].into(),
+                roles: role.into_iter().collect(),
                 ..Self::new(LOCAL, Mechanism::Local)
             };
         }
