@@ -202,7 +202,9 @@ impl Executor<'_> {
         if let Some(asker) = self.asker
             && let Err(failure) = rights::check(asker, &self.local.handle, &statement)
         {
-            return Answer::failed(failure.reason, self.name().as_str());
+            let mut answer = Answer::failed(failure.reason, self.name().as_str());
+            answer.lines.extend(failure.explanation);
+            return answer;
         }
         // A former active replica must neither display nor change definitions.
         if !self.local.handle.confirm().await {

@@ -1,5 +1,5 @@
-//! What users may do: authority records (AUTHREC), asked once for each open. The caller learns only that it is not authorised; the
-//! operator learns why, from the log and from an event.
+//! What users may do: authority records (AUTHREC), asked once for each open. The caller learns its user and the missing authority;
+//! the operator learns which records apply, from the log.
 
 mod access;
 mod allowed_opens;
@@ -68,7 +68,7 @@ impl Attempt {
     }
 }
 
-/// What a caller that may not do something hears: nothing more than that.
+/// 2035 without an explanation.
 pub(crate) const fn not_authorized() -> Failure {
     Failure::new(ReasonCode::NOT_AUTHORIZED, None)
 }
@@ -81,8 +81,11 @@ pub(crate) fn lack_of<'a>(
 ) -> String {
     let missing = Vec::from_iter(missing.into_iter().map(|it| it.type_word())).join(",");
     let [user, name] = [user, name].map(|text| shorten(text, QueueName::FULL_LENGTH_MAX));
-    let kind = kind.type_word();
-    format!("user '{user}' has no {missing} authority for {kind} '{name}'")
+    let object = match kind {
+        AuthorityObject::QueueManager => "the queue manager".to_owned(),
+        _ => format!("{} '{name}'", kind.type_word()),
+    };
+    format!("user '{user}' has no {missing} authority for {object}")
 }
 
 /// A user of whom nothing but the name is known: a channel or a record says that somebody is this one.
@@ -177,7 +180,10 @@ impl Asker {
     ) -> Result<(), Failure> {
         further_queues(descriptor, data).try_for_each(|name| {
             self.may_open(handle, &name, &[Authority::Put])
-                .map_err(|failure| Failure::of(failure.reason, &name.queue))
+                .map_err(|failure| Failure {
+                    object: Some(name.queue.to_string()),
+                    ..failure
+                })
         })
     }
 
@@ -222,7 +228,7 @@ impl Asker {
         if let Err(policy) = check_policies(handle, name, wanted) {
             warn!(id = "FMQ9300E", qmgr = %handle.name(), user = self.user.name, "open refused: {policy}");
             self.audit_refusal(handle, Attempt::Open, name.queue.as_str(), &policy.cause);
-            return Err(not_authorized());
+            return Err(not_authorized().explained(&policy.cause));
         }
         if wanted.contains(&Authority::Get) || wanted.contains(&Authority::Browse) {
             self.audit_read(handle, name.queue.as_str());
@@ -316,13 +322,9 @@ impl Asker {
     ) -> Result<(), Failure> {
         let sets = wanted.iter().any(|a| CONTEXT.contains(a));
         if sets && !self.user.administrator && !records_decide(&handle.objects()) {
-            self.audit_refusal(
-                handle,
-                Attempt::Open,
-                "",
-                "setting message context needs an administrator or an authority record",
-            );
-            return Err(not_authorized());
+            let cause = "setting message context needs an administrator or an authority record";
+            self.audit_refusal(handle, Attempt::Open, "", cause);
+            return Err(not_authorized().explained(cause));
         }
         Ok(())
     }
@@ -483,12 +485,12 @@ impl Asker {
                 .text(PcfParameter::APPLICATION_NAME, application);
             handle.report(event);
         }
-        if let (AuthorityObject::Queue, name) = &refusal.object
-            && QueueName::new(name).is_ok_and(|it| it.is_cut())
-        {
-            return not_authorized().explained("only the adapted name of this queue is known, so it may need an exact authority profile; an operator finds the command in the node's log, under AMQ8077W");
+        let (kind, name) = &refusal.object;
+        let mut text = lack_of(&refusal.user, &refusal.missing, (*kind, name));
+        if *kind == AuthorityObject::Queue && QueueName::new(name).is_ok_and(|it| it.is_cut()) {
+            text += "; only the adapted name of this queue is known, so it may need an exact authority profile; an operator finds the command in the node's log, under AMQ8077W";
         }
-        not_authorized()
+        not_authorized().explained(&text)
     }
 }
 

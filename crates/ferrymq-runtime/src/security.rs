@@ -1,8 +1,8 @@
 //! Authentication and authorisation.
 //!
 //! [`guard`] verifies the credentials of every call, whether it arrives over gRPC or through the [`Gateway`] of REST and the console.
-//! The service then asks [`authorize_client`] for messaging, or [`authorize_operation`] for administration. A refused caller learns
-//! nothing about users or records; the node's log and the audit log give the cause.
+//! The service then asks [`authorize_client`] for messaging, or [`authorize_operation`] for administration. A refused connection
+//! learns nothing about users or records, only an id under which the node's log and the audit log give the cause.
 
 mod admission;
 mod amqp_channel;

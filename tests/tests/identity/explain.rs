@@ -1,6 +1,8 @@
 //! `auth explain` agrees with real connections, and its commands work.
 
-use ferrymq_tests::command_line::{assert_has, json};
+use ferrymq_proto::status::CallError;
+use ferrymq_tests::command_line::{assert_has, check, json};
+use ferrymq_tests::traffic::put_to;
 
 use crate::identity::support::{Caller, PASSWORD, add_user, cli, one_node, run};
 
@@ -78,4 +80,40 @@ async fn regression_the_printed_command_grants_nothing_that_a_restriction_has_ta
     assert_has(&cli(&nodes, explain), remedy);
     nodes.define(1, remedy).await;
     assert_eq!(caller.put().await, 0);
+}
+
+#[tokio::test]
+async fn a_refusal_names_the_missing_authority_or_the_log_entry() {
+    let nodes = one_node().await;
+    let caller = Caller::connect(&nodes, 1, Some("app")).await;
+    let refusal = async |change| {
+        run(&nodes, 1, change).await;
+        let status = caller.send(put_to("Q", "x")).await.unwrap_err();
+        CallError::from_status(&status).text
+    };
+    assert_eq!(
+        refusal("ALTER QMGR AUTHREC(ENABLED)").await,
+        "user 'app' has no CONNECT authority for the queue manager"
+    );
+    assert_eq!(
+        refusal("SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT)").await,
+        "user 'app' has no PUT authority for QUEUE 'Q'"
+    );
+    let text = refusal("SET CHLAUTH(APP) TYPE(BLOCKUSER) USERLIST('app')").await;
+    assert!(!text.contains("BLOCKUSER"), "{text}");
+    let command = text.split('`').nth(1).unwrap();
+    let found = cli(&nodes, command.strip_prefix("ferrymq ").unwrap());
+    assert_has(&found, "BLOCKUSER");
+    nodes
+        .wait_logged(1, command.rsplit(' ').next().unwrap())
+        .await;
+
+    for (units, warns) in [
+        ("OU=pay,OU=Applications", true),
+        ("OU=Applications,OU=pay", false),
+    ] {
+        let command = format!("cert client CN=x,{units} --out {warns}");
+        let (_, remarks) = check(&nodes.run_line(1, &command), 0);
+        assert_eq!(remarks.contains("is not the first OU"), warns, "{remarks}");
+    }
 }

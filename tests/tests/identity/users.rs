@@ -152,7 +152,9 @@ async fn bad_credentials_look_alike_and_never_fall_back_to_the_certificate() {
     {
         assert_eq!(caller.put().await, 2035);
         let status = caller.who_am_i().await.unwrap_err();
-        texts.push(status.message().to_owned());
+        // Only the id of the log entry, which ends the text, differs.
+        let (text, _) = status.message().rsplit_once(' ').unwrap();
+        texts.push(text.to_owned());
         assert_eq!(reason::<()>(Err(status)), 2035);
     }
     texts.dedup();

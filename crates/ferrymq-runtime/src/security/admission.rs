@@ -16,14 +16,18 @@ use ferrymq_types::{ChannelName, ReasonCode};
 use tracing::warn;
 
 use super::principal::{Credentials, Mechanism, Principal};
-use super::{Security, error, refused, subject};
+use super::{Security, error, shorten, subject};
 use crate::audit::{Action, Actor};
+use crate::ids;
 
 /// Definitions of this prefix are templates: nobody connects through one.
 pub(super) const TEMPLATE_PREFIX: &str = "SYSTEM.DEF.";
 
 pub(super) const NO_AMQP_CHANNEL: &str =
     "no AMQP channel is defined; add one with DEFINE CHANNEL(NAME) CHLTYPE(AMQP)";
+
+/// Bytes of a refusal's detail that leave room for its id in the audit log.
+const DETAIL_BYTES_MAX: usize = 480;
 
 /// The check that refused a caller.
 #[derive(Debug)]
@@ -80,7 +84,7 @@ impl Denial {
     }
 
     /// Writes the refusal to the node's log and the audit log, and returns the error for the caller. That error gives the cause only
-    /// where it reveals nothing about who would be admitted.
+    /// where it reveals nothing about who would be admitted, and otherwise an id that finds both entries.
     pub(super) fn report(self, actor: &Actor, action: Action<'_>) -> CallError {
         let what = if action.name == "connect" {
             "client"
@@ -115,18 +119,19 @@ impl Denial {
         let cause = self.cause;
         let channel = (action.name == "connect").then_some(action.object);
         let address = actor.origin().address;
-        warn!(id, qmgr = action.queue_manager, %address, channel, partner, got = actor.name(), "{headline}: {cause}");
-        let detail = if action.detail.is_empty() {
+        let refusal = (!is_disclosed).then(|| hex::encode(ids::random::<6>().unwrap_or_default()));
+        warn!(id, qmgr = action.queue_manager, %address, channel, partner, got = actor.name(), refusal, "{headline}: {cause}");
+        let mut detail = if action.detail.is_empty() {
             cause.clone()
         } else {
             format!("{cause}: {}", action.detail)
         };
+        let text = refusal.map_or(cause, |id| {
+            detail = format!("{} (refusal {id})", shorten(&detail, DETAIL_BYTES_MAX));
+            format!("the connection is refused; an operator finds the cause in the node's log, or with `ferrymq log audit --contains {id}`")
+        });
         actor.refused(action.with(&detail));
-        if is_disclosed {
-            error(ReasonCode::NOT_AUTHORIZED, cause)
-        } else {
-            refused()
-        }
+        error(ReasonCode::NOT_AUTHORIZED, text)
     }
 }
 

@@ -19,8 +19,9 @@ use super::admission::{
 use super::principal::{Credentials, Principal};
 use super::{Call, Security, refused, select_amqp_channel, shorten, subject};
 use crate::audit::{Action, Actor, Interface};
-use crate::authorities::{Access, Asker, Attempt};
+use crate::authorities::{Access, Asker, Attempt, lack_of};
 use crate::engine_thread::handle::QueueManagerHandle;
+use crate::failures::call_error;
 use crate::instances::{Connected, Instance, Limits, Traffic, Unavailable};
 
 /// Bytes of `UserIdentifier`.
@@ -100,7 +101,7 @@ impl Client {
                 queue_manager,
                 &[Authority::Connect],
             )
-            .map_err(|_| refused())?;
+            .map_err(|failure| call_error(failure, handle.name()))?;
         Ok(Self {
             user: shorten(&asker.user.name, USER_LENGTH_MAX),
             asker,
@@ -264,8 +265,7 @@ pub fn authorize_redirect(
                 .credentials
                 .user()
                 .map_or_else(|| subject(peer), str::to_owned);
-            denial.report(&security.actor(&user, call.origin), action);
-            return Err(refused());
+            return Err(denial.report(&security.actor(&user, call.origin), action));
         }
     }
 }
@@ -281,7 +281,8 @@ fn admit_elsewhere(
     if Asker::new(user.to_user(), String::new(), access, None).could_connect(objects) {
         return Ok(());
     }
-    let cause = "the user lacks the CONNECT authority; see `ferrymq auth explain`";
+    let object = (AuthorityObject::QueueManager, QUEUE_MANAGER_PROFILE);
+    let cause = lack_of(&user.name, &[Authority::Connect], object);
     Err(Denial::new(Check::Role, cause))
 }
 

@@ -10,6 +10,7 @@ use ferrymq_tls::authority::{
     AUTHORITY_DAYS_DEFAULT, Authority, CertificatePaths, Issued, LEAF_DAYS_DEFAULT, Validity,
     parse_subject,
 };
+use ferrymq_types::{DistinguishedName, DnAttributeType};
 
 use crate::cli::{CertCommand, LeafArgs};
 use crate::failure::{Failure, cannot};
@@ -44,7 +45,13 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
             (issued, paths(&leaf, "server"), leaf.dn)
         }
         CertCommand::Client { leaf } => {
-            let issued = authority(&leaf.dir)?.issue_client(&parse_subject(&leaf.dn)?, validity)?;
+            let subject = parse_subject(&leaf.dn)?;
+            let issued = authority(&leaf.dir)?.issue_client(&subject, validity)?;
+            if let Some(unit) = misplaced_unit(&subject) {
+                invocation.output.remark(&format!(
+                    "warning: OU={unit} is not the first OU, so the patterns that `ferrymq init` writes do not match this certificate; put it before the other OUs"
+                ));
+            }
             (issued, paths(&leaf, "client"), leaf.dn)
         }
     };
@@ -53,6 +60,14 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
 
 fn authority(directory: &Path) -> Result<Authority, TlsError> {
     Authority::load(&CertificatePaths::in_directory(directory, AUTHORITY_NAME))
+}
+
+/// The `OU` that says what the holder is, if another one precedes it. A peer pattern compares `OU`s by position.
+fn misplaced_unit(subject: &DistinguishedName) -> Option<&str> {
+    let units = subject.of_kind(&DnAttributeType::OrganizationalUnit);
+    let mut units = units.filter_map(|unit| unit.value.as_deref()).enumerate();
+    let (position, unit) = units.find(|(_, it)| ["Applications", "Administrators"].contains(it))?;
+    (position > 0).then_some(unit)
 }
 
 fn revoke(invocation: &mut Invocation, certificate: &Path, dir: &Path) -> Result<(), Failure> {
