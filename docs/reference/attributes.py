@@ -69,6 +69,7 @@ PAGES = {
     "namelists": [plain("NAMELIST")],
     "redelivery": [plain("REDELIVERY")],
     "dlqrule": [plain("DLQRULE")],
+    "quotas": [plain("QUOTA")],
     "chlauth": [
         record("SSLPEERMAP", "SSLPEER('CN=A') MCAUSER(U)"),
         record("ADDRESSMAP", "ADDRESS('*') MCAUSER(U)"),

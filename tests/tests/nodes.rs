@@ -5,6 +5,7 @@
 mod amqp;
 mod backup;
 mod browsing;
+mod byte_limits;
 mod channel_bad_input;
 mod channel_commands;
 mod channel_delivery;

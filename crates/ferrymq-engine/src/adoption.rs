@@ -16,7 +16,7 @@ pub(crate) const ENTRIES_PER_STEP: usize = 200;
 #[derive(Debug, Default)]
 pub(crate) struct Adoption {
     pub(crate) queues: Option<Bookmark<QueueName>>,
-    /// Whether that pass also brings new policies or rules.
+    /// Whether that pass also brings new policies, rules or quotas.
     pub(crate) has_policies: bool,
     /// After a change of `UNICLUS` or `SUSPEND`.
     pub(crate) waiting_gets: Option<Bookmark<RequestId>>,
@@ -43,9 +43,12 @@ impl Adoption {
         if before.redelivery != after.redelivery {
             self.overdue = Some(Default::default());
         }
+        let has_changed =
+            |kind| changed_keys(&before.kept, &after.kept).any(|it| it.kind() == kind);
         // The policy of a queue depends on whether it is the dead-letter queue.
         let has_policies = before.redelivery != after.redelivery
             || before.dead_letter_rules != after.dead_letter_rules
+            || has_changed(KeptKind::Quota)
             || old.dead_letter_queue_name != new.dead_letter_queue_name
             || old.names_dead_letters_by_topic() != new.names_dead_letters_by_topic();
         if has_policies || old != new {
@@ -55,9 +58,7 @@ impl Adoption {
         if old.uniform_cluster() != new.uniform_cluster() || old.suspended != new.suspended {
             self.waiting_gets = Some(Bookmark::default());
         }
-        let has_topics =
-            changed_keys(&before.kept, &after.kept).any(|name| name.kind() == KeptKind::Topic);
-        if has_topics {
+        if has_changed(KeptKind::Topic) {
             self.defined_subscriptions = Some(Bookmark::default());
         }
         if old.uniform_cluster() != new.uniform_cluster()

@@ -227,7 +227,9 @@ fn following(verb: &str, noun: &'static str, typed: &Typed<'_>) -> Vec<Candidate
         if words::nouns(verb).contains(&noun) && is_displayed(noun) {
             let of_noun = shown_words(display_noun(noun)).into_iter();
             found.extend(of_noun.map(|w| match w {
-                "WHERE" | "MATCH" | "EFFECTIVE" => word(format!("{w}(")),
+                "WHERE" | "MATCH" | "EFFECTIVE" if (noun, w) != ("QUOTA", "MATCH") => {
+                    word(format!("{w}("))
+                }
                 _ => word(w),
             }));
         }

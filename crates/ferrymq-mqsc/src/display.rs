@@ -1,10 +1,10 @@
 //! What DISPLAY finds.
 
 use crate::holds::HOLD_STATUS;
-use ferrymq_objects::status::{ChannelState, QueueStatistics};
+use ferrymq_objects::status::{ChannelState, MEGABYTE, QueueStatistics};
 use ferrymq_objects::{
-    AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, ObjectKind, Queue,
-    QueueManager,
+    AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, KeptObject,
+    ObjectKind, Queue, QueueManager,
 };
 use ferrymq_types::{QueueName, Timestamp};
 
@@ -23,6 +23,20 @@ use crate::statement::{AuthorityQuery, Display, DisplayNoun, Pattern, StatusView
 use crate::status::{ChannelInstance, RuntimeStatus};
 use crate::status_row::shown;
 use crate::topic_display::{subscription_statuses, subscriptions, topic_status};
+
+/// A kept object, and `CURFSIZE` if it is a quota.
+fn with_size(object: &KeptObject, status: &RuntimeStatus) -> Found {
+    let mut found = kept(object);
+    if object.name.kind() == KeptKind::Quota {
+        let queues = status.queues.values();
+        let counted = queues.filter(|it| it.quotas.contains(&object.id));
+        let megabytes = counted.map(|it| it.bytes).sum::<u64>().div_ceil(MEGABYTE);
+        found
+            .rest
+            .insert(0, ("CURFSIZE", AttributeValue::Number(megabytes)));
+    }
+    found
+}
 
 /// Evaluates a DISPLAY. An empty answer means that nothing was found; for `DISPLAY QMGR` there is always one.
 ///
@@ -118,7 +132,7 @@ pub fn display(
             .values()
             .filter(|o| o.name.kind() == kind && display.name.matches(o.name.as_str()))
             .filter(|o| of_type.is_none_or(|t| o.of_type().as_deref() == Some(t)))
-            .map(kept)
+            .map(|o| with_size(o, status))
             .collect(),
         DisplayNoun::QueueManager => vec![Found {
             heading: "AMQ8408I: Display Queue Manager details.",

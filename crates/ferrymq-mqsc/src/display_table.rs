@@ -1,6 +1,6 @@
 //! What DISPLAY can show of what runs, and which words it knows.
 
-use ferrymq_objects::status::{Averages, ChannelStatus, QueueStatistics, shown_number};
+use ferrymq_objects::status::{Averages, ChannelStatus, MEGABYTE, QueueStatistics, shown_number};
 use ferrymq_objects::{
     AttributeProblem, AttributeValue, KeptKind, ObjectKind, channel_rule_attribute,
     channel_rule_attributes, queue_manager_attribute, queue_manager_attributes,
@@ -45,6 +45,7 @@ fn luwid(id: UnitOfWorkId) -> Option<AttributeValue> {
 status_rows! {
     QUEUE_STATUS: (QueueStatistics, Timestamp);
     "CURDEPTH", true, true, |(s, _)| number(s.depth);
+    "CURFSIZE", true, true, |(s, _)| number(s.bytes.div_ceil(MEGABYTE));
     "DEAD", true, true, |(s, _)| number(s.dead);
     "DELAYED", true, true, |(s, _)| number(s.delayed);
     "FAULTED", false, true, |(s, _)| yes_no(s.faulted);
@@ -148,9 +149,7 @@ status_rows! {
 pub(crate) const MESSAGES_AVAILABLE: &str = "XQMSGSA";
 
 /// Keywords of IBM MQ that we do not show. Source: IBM MQ, "DISPLAY QSTATUS", "DISPLAY QUEUE".
-const QUEUE_STATUS_NOT_SUPPORTED: &[&str] = &[
-    "CURFSIZE", "CURMAXFS", "MEDIALOG", "MONQ", "OPENTYPE", "QTIME",
-];
+const QUEUE_STATUS_NOT_SUPPORTED: &[&str] = &["CURMAXFS", "MEDIALOG", "MONQ", "OPENTYPE", "QTIME"];
 
 /// What the status of a server-connection channel has: nothing of batches.
 ///
@@ -242,6 +241,10 @@ fn vocabulary(noun: DisplayNoun) -> Vocabulary {
             kind: KeptKind::Subscription,
             ..
         } => of(&["SUB"], &[], texts(&SUBSCRIPTION_RUNTIME), &[]),
+        DisplayNoun::Kept {
+            kind: KeptKind::Quota,
+            ..
+        } => of(&["QUOTA"], &[], vec![plain("CURFSIZE", true)], &[]),
         DisplayNoun::Kept { kind, .. } => of(&[kind.word()], &[], Vec::new(), &[]),
         DisplayNoun::QueueStatus => of(
             &["QUEUE", "TYPE"],

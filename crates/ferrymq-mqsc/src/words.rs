@@ -98,6 +98,7 @@ const NOUNS: &[Entry] = &[
     // Ours.
     whole("REDELIVERY"),
     whole("DLQRULE"),
+    whole("QUOTA"),
     whole("SBSTATUS"),
     whole("SECURITY"),
     whole("SERVICE"),
@@ -131,6 +132,7 @@ const OBJECTS: &[&str] = &[
     "QLOCAL",
     "QMODEL",
     "QREMOTE",
+    "QUOTA",
     "REDELIVERY",
     "SERVICE",
     "STGCLASS",

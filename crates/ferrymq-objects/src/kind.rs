@@ -80,10 +80,13 @@ pub enum KeptKind {
     Subscription,
     /// `CHANNEL`, `CHLTYPE(CLNTCONN)`.
     ClientConnection,
+    /// `QUOTA`.
+    Quota,
 }
 
 word_enum!(pub KeptKind: "NAMELIST" = NameList, "LISTENER" = Listener, "SERVICE" = Service, "AUTHINFO" = AuthenticationInformation,
-    "COMMINFO" = CommunicationInformation, "POLICY" = Policy, "TOPIC" = Topic, "SUB" = Subscription, "CLNTCONN" = ClientConnection);
+    "COMMINFO" = CommunicationInformation, "POLICY" = Policy, "TOPIC" = Topic, "SUB" = Subscription, "CLNTCONN" = ClientConnection,
+    "QUOTA" = Quota);
 
 /// What shares one name space and one set of attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -104,7 +107,7 @@ pub enum ObjectClass {
 
 impl ObjectKind {
     /// Every kind. A new queue manager numbers its default objects in this order.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::LocalQueue,
         Self::RemoteQueue,
         Self::AliasQueue,
@@ -129,6 +132,7 @@ impl ObjectKind {
         Self::ClusterSenderChannel,
         Self::ClusterReceiverChannel,
         Self::AmqpChannel,
+        Self::Kept(KeptKind::Quota),
     ];
 
     /// What it shares its name space with.
@@ -237,7 +241,7 @@ impl ObjectKind {
                 KeptKind::Subscription => "SYSTEM.DEFAULT.SUB",
                 KeptKind::ClientConnection => "SYSTEM.DEF.CLNTCONN",
                 KeptKind::AuthenticationInformation => "SYSTEM.DEFAULT.AUTHINFO.CRLLDAP",
-                KeptKind::Policy => "",
+                KeptKind::Policy | KeptKind::Quota => "",
             },
         }
     }

@@ -33,6 +33,7 @@ mod policy;
 mod process;
 mod queue;
 mod queue_manager;
+mod quota;
 mod redelivery;
 mod resolve;
 mod snapshot;

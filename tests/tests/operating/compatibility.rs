@@ -239,6 +239,9 @@ fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
         start 1 2 3
         eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "can be taken back"'
         refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$policy"
+        refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e 'DEFINE QUOTA(A)'
+        ferrymq -m QM1 mqsc -e 'DEFINE QLOCAL(SIZED) MAXFSIZE(20)'
+        ferrymq cluster upgrade | grep -F "QM1: MAXFSIZE(20) of QLOCAL('SIZED') begins to apply"
         kill $! && wait $!
         eventually 'ferrymq cluster upgrade | grep "node3 does not answer"'
         refused 'node3 does not answer' ferrymq cluster upgrade --confirm

@@ -174,8 +174,12 @@ impl Executor<'_> {
                     }
                 };
             }
-            // A channel has the depth of its transmission queue.
-            DisplayNoun::ChannelStatus { .. } => {
+            // A channel has the depth of its transmission queue, and a quota the bytes of its queues.
+            DisplayNoun::ChannelStatus { .. }
+            | DisplayNoun::Kept {
+                kind: KeptKind::Quota,
+                ..
+            } => {
                 status.queues = self
                     .ask(request::QueueStatistics {
                         beginning: String::new(),

@@ -1,9 +1,10 @@
 //! `ferrymq.admin.v1.Upgrades`: the state of an upgrade, and its confirmation.
 
-use ferrymq_objects::Command;
+use ferrymq_objects::{Command, Definitions, Queue, QueueManager, quote};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::error::call_error_with;
 use ferrymq_runtime::server_trait::{apply, grpc_service};
+use ferrymq_scripts::narrowed_grants;
 use ferrymq_types::ReasonCode;
 use tonic::{Request, Response, Status};
 
@@ -16,6 +17,33 @@ impl UpgradesService {
     pub fn server(admin: &AdminService) -> pb::upgrades_server::UpgradesServer<Self> {
         pb::upgrades_server::UpgradesServer::new(Self(admin.clone()))
     }
+}
+
+/// The `MAXFSIZE` values that an earlier release stored without effect.
+fn dormant_limits(objects: &QueueManager) -> Vec<String> {
+    let sentence = |queue: &Queue| {
+        let max = match queue {
+            Queue::Local(local) => local.max_megabytes(),
+            Queue::Model(model) => model.template.max_megabytes(),
+            Queue::Remote(_) | Queue::Alias(_) => None,
+        }?;
+        let object = format!("{}({})", queue.kind(), quote(queue.base().name.as_str()));
+        Some(format!(
+            "MAXFSIZE({max}) of {object} begins to apply, so puts fail with 2056 at {max} MB; to remove it, run ALTER {object} MAXFSIZE(DEFAULT)"
+        ))
+    };
+    objects.queues.values().filter_map(sentence).collect()
+}
+
+/// What `list` finds on each queue manager, until the upgrade is confirmed.
+fn before_confirmation(
+    definitions: &Definitions,
+    list: fn(&QueueManager) -> Vec<String>,
+) -> Vec<String> {
+    let all = definitions.queue_managers.iter();
+    all.filter(|_| definitions.command_version < Command::VERSION)
+        .flat_map(|(name, it)| list(it).into_iter().map(move |it| format!("{name}: {it}")))
+        .collect()
 }
 
 #[apply(grpc_service)]
@@ -38,6 +66,8 @@ impl pb::upgrades_server::Upgrades for UpgradesService {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             awaits_confirmation: metadata.awaits_confirmation(),
             obstacles,
+            changes: before_confirmation(&metadata.definitions(), dormant_limits),
+            lost_access: before_confirmation(&metadata.definitions(), narrowed_grants),
             command_version: metadata.definitions().command_version,
         }))
     }

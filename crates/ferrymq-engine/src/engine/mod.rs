@@ -214,6 +214,9 @@ impl Engine {
     /// store must have a format that older releases refuse.
     pub fn raise_command_version(&mut self, version: u32) {
         self.catalog.raise_command_version(version);
+        if version >= ferrymq_objects::Command::VERSION_OF_BYTE_LIMITS {
+            self.queues.limit_bytes();
+        }
     }
 
     /// The names of dynamic queues that cannot be recovered from their MQ names. A change leaves clones of the `Arc` as they are.

@@ -112,6 +112,7 @@ impl Queues {
                 self.released.insert(id);
             }
             self.targets.file(catalog.qmgr(), state);
+            self.quotas.file(catalog.qmgr(), state);
             let attended = attended();
             attendance_changed = state.attended != attended;
             state.attended = attended;
@@ -134,7 +135,7 @@ impl Queues {
         }
     }
 
-    /// Gives a queue the settings of the current redelivery policies.
+    /// Gives a queue the settings of the current redelivery policies and quotas.
     pub(crate) fn adopt_policy(
         &mut self,
         catalog: &Catalog,
@@ -148,6 +149,7 @@ impl Queues {
         let was_strict = q.is_strict();
         q.resolve_policy(catalog.qmgr());
         self.targets.file(catalog.qmgr(), q);
+        self.quotas.file(catalog.qmgr(), q);
         if was_strict && !q.is_strict() {
             self.released.insert(id);
         }
@@ -191,6 +193,7 @@ impl Queues {
         let gone = self.by_id.remove(&id)?;
         self.occupancy.forget(&gone);
         self.targets.forget(id);
+        self.quotas.forget(&gone.space);
         gone.row_written
             .then(|| journal.write(step, vec![Change::DeleteQueue { queue: id }]))
     }

@@ -1,10 +1,7 @@
 //! State changes of one message, with the indexes that follow them.
 
 use bytes::Bytes;
-use ferrymq_objects::LocalQueue;
-use ferrymq_types::{
-    BodyId, Change, Message, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
-};
+use ferrymq_types::{BodyId, Change, Message, MessageRow, ObjectId, Position, Sequence, Timestamp};
 
 use super::Queues;
 use super::dead_groups::Known;
@@ -25,24 +22,6 @@ pub(crate) struct Available {
 }
 
 impl Queues {
-    /// Whether a queue can take a message of this many bytes now. `MAXDEPTH` counts uncommitted messages.
-    pub(crate) fn check_room(&self, queue: &LocalQueue, length: u64) -> Result<(), ReasonCode> {
-        let state = self
-            .by_id
-            .get(&queue.base.id)
-            .ok_or(ReasonCode::Q_DELETED)?;
-        if state.closed {
-            return Err(ReasonCode::Q_DELETED);
-        }
-        if length > u64::from(queue.max_message_length) {
-            return Err(ReasonCode::MSG_TOO_BIG_FOR_Q);
-        }
-        if state.depth() >= u64::from(queue.max_depth) {
-            return Err(ReasonCode::Q_FULL);
-        }
-        Ok(())
-    }
-
     /// Says once that a queue is full.
     pub(crate) fn report_full(&mut self, catalog: &Catalog, step: &mut Step<'_>, queue: ObjectId) {
         self.watch(catalog, queue, Watched::Full);
@@ -138,6 +117,7 @@ impl Queues {
             });
         }
         q.insert(sequence, entry);
+        self.quotas.add(&mut q.space, &entry);
         self.demoted_bytes = self.demoted_bytes.saturating_add(entry.demoted_bytes());
         let is_dead = q.add_dead(sequence, &entry, known);
         self.occupancy.add(q, 1);
@@ -215,6 +195,7 @@ impl Queues {
         let q = self.by_id.get_mut(&queue)?;
         let entry = q.remove(sequence)?;
         self.occupancy.remove(q);
+        self.quotas.remove(&mut q.space, &entry);
         self.demoted_bytes = self.demoted_bytes.saturating_sub(entry.demoted_bytes());
         let is_marked = q.marks.is_some();
         let was_stalled = entry.state != State::Locked && q.stalled() > 0;

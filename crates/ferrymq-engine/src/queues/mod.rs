@@ -37,6 +37,7 @@ mod ready_index;
 mod recovery;
 mod refiling;
 mod selector_index;
+mod space;
 mod statistics;
 mod subscription_policy;
 mod suspects;
@@ -56,6 +57,7 @@ use marks::Lapses;
 use occupancy::Occupancy;
 use purges::Purges;
 use refiling::Refiling;
+use space::Quotas;
 use targets::Targets;
 
 pub(crate) use arrivals::{mark_arrival, unreported_arrival};
@@ -73,6 +75,7 @@ pub(crate) use policy::Place;
 pub(crate) use purges::PurgeWaiter;
 pub(crate) use queue::QueueState;
 pub(crate) use selector_index::{Equality, SelectorIndex};
+pub(crate) use space::{free_places, is_full};
 pub(crate) use trigger::{Cause, ChannelCause, Fired};
 pub(crate) use waiters::WaiterKey;
 
@@ -81,6 +84,9 @@ pub(crate) struct Queues {
     by_id: BTreeMap<ObjectId, QueueState>,
     occupancy: Occupancy,
     targets: Targets,
+    quotas: Quotas,
+    /// Whether `MAXFSIZE` of a queue applies.
+    limits_bytes: bool,
     /// Those of them whose definitions are gone.
     unserved: BTreeSet<ObjectId>,
     /// Dynamic queues that are deleted and of which somebody has messages in hand, unless they are being purged.

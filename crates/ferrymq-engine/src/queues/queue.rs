@@ -21,6 +21,7 @@ use super::performance::Performance;
 use super::read_ahead::ReadAhead;
 use super::ready_index::RestingMessages;
 use super::refiling::Filing;
+use super::space::Space;
 use super::suspects::Suspects;
 use super::trigger::Trigger;
 use super::waiters::Waiters;
@@ -105,6 +106,7 @@ pub(crate) struct QueueState {
     /// Set for the queue of a managed subscription.
     pub(super) subscription: Option<Box<Subscriber>>,
     pub(super) full_reported: bool,
+    pub(super) space: Space,
     pub(super) read_ahead: Option<ReadAhead>,
     /// Messages that came here from elsewhere do not expire here (invariant D7): a dead-letter or backout queue.
     pub(super) keeps_expired: bool,
@@ -163,6 +165,7 @@ impl QueueState {
             redelivery: None,
             subscription: None,
             full_reported: false,
+            space: Space::default(),
             read_ahead: None,
             keeps_expired: false,
             puts: Traffic::default(),

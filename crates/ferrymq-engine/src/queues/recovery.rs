@@ -61,6 +61,9 @@ impl Queues {
         if let (Some(at), false) = (entry.expires_at, state.keeps_expired) {
             self.expiry.insert((at, queue, sequence), ());
         }
+        if let Some(state) = self.by_id.get_mut(&queue) {
+            self.quotas.add(&mut state.space, entry);
+        }
     }
 
     pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &QueueRow) {

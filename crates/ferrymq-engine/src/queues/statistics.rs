@@ -36,6 +36,8 @@ impl QueueState {
                 .map_or(Usage::Normal, |d| catalog.qmgr().usage_of(d)),
             max_depth: self.definition.as_ref().map_or(0, |d| d.max_depth),
             depth: self.depth(),
+            bytes: self.space.bytes,
+            quotas: self.space.quotas.to_vec(),
             uncommitted: self.uncommitted,
             input_handles: self.inputs().max(waiting).saturating_add(channel),
             output_handles: putters.saturating_add(self.outputs()),

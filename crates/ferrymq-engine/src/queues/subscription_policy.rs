@@ -45,6 +45,7 @@ impl Queues {
             q.subscription = Some(Box::new(subscriber));
             q.resolve_policy(qmgr);
             self.targets.file(qmgr, q);
+            self.quotas.file(qmgr, q);
         }
     }
 

@@ -14,7 +14,7 @@ use crate::limits::{
     DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, MOVE_STALL, PRESENCE_FILTER_BYTES_MAX,
     SUSPENDED_ROOM,
 };
-use crate::queues::{QueueState, Queues};
+use crate::queues::{QueueState, Queues, free_places};
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 /// Bytes that a filter takes beside its selector, rounded up.
@@ -117,7 +117,18 @@ impl Draft {
 
 fn is_full_at(queue: &QueueState, depth: u64) -> bool {
     let definition = queue.definition();
-    definition.is_some_and(|d| depth >= u64::from(d.max_depth) && d.usage != Usage::Transmission)
+    definition.is_some_and(|d| free_places(d, depth) == 0 && d.usage != Usage::Transmission)
+}
+
+fn is_full_now(queues: &Queues, queue: &QueueState) -> bool {
+    is_full_at(
+        queue,
+        if queues.lacks_space(queue) {
+            u64::MAX
+        } else {
+            queue.depth()
+        },
+    )
 }
 
 impl Announcement {
@@ -125,15 +136,15 @@ impl Announcement {
         self.full.contains(&queue)
     }
 
-    /// A message is about to be added. Returns whether it fills the queue.
-    pub(super) fn note_put(&mut self, queue: &QueueState) -> bool {
-        is_full_at(queue, queue.depth().saturating_add(1))
+    /// Returns whether the queue is full at this depth, and was not before.
+    pub(super) fn note_depth(&mut self, queue: &QueueState, depth: u64) -> bool {
+        is_full_at(queue, depth)
             && self.full.len() < FULL_QUEUES_MAX
             && self.full.insert(queue.id())
     }
 
     fn review_full_queues(&mut self, queues: &Queues) {
-        let is_full = |q: &QueueState| is_full_at(q, q.depth());
+        let is_full = |q| is_full_now(queues, q);
         self.full.retain(|id| queues.get(*id).is_some_and(is_full));
     }
 
@@ -239,13 +250,14 @@ fn can_be_read(queue: &QueueState) -> bool {
 }
 
 impl Redistribution {
-    /// These queues may have a new `MAXDEPTH`.
+    /// These queues may have a new `MAXDEPTH`, `MAXFSIZE` or quota.
     pub(crate) fn note_max_depths(&mut self, queues: &Queues, changed: &BTreeSet<ObjectId>) {
         let full = &mut self.announcement.full;
         for queue in changed.iter().filter_map(|id| queues.get(*id)) {
-            if !is_full_at(queue, queue.depth()) {
+            if !is_full_now(queues, queue) {
                 full.remove(&queue.id());
-            } else if full.len() < FULL_QUEUES_MAX {
+            } else if is_full_at(queue, queue.depth()) && full.len() < FULL_QUEUES_MAX {
+                // One that lacks only bytes is listed at its next arrival, because a quota may have thousands of idle queues.
                 full.insert(queue.id());
             }
         }
@@ -357,7 +369,7 @@ impl Redistribution {
             }
         }
         let mut full = announcement.full.iter().filter_map(|id| queues.get(*id));
-        has_messages.is_some_and(|has| has || full.any(|q| q.depth() > 0))
+        has_messages.is_some_and(|has| has || full.any(|q| q.depth() > 0 || queues.lacks_space(q)))
     }
 
     /// The presence without its offers.

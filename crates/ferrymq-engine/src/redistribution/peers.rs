@@ -5,6 +5,7 @@ mod offers;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use ferrymq_objects::LocalQueue;
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
     ChannelName, CorrelationId, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
@@ -19,7 +20,7 @@ use crate::entry::hash_id;
 use crate::limits::{
     MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, SHARE_INTERVAL, SHARE_MAX,
 };
-use crate::queues::Queues;
+use crate::queues::{Queues, free_places};
 use crate::routes::Routes;
 use crate::work::{BTreeMap, BTreeSet};
 use offers::Comparisons;
@@ -407,10 +408,10 @@ impl Peers {
     pub(super) fn choose_with_room(
         &mut self,
         queues: &Queues,
-        queue: &QueueName,
-        max_depth: u32,
+        definition: &LocalQueue,
         needs_consumer: bool,
     ) -> Option<Target> {
+        let queue = &definition.base.name;
         let candidates = self.members.iter().filter(|(name, member)| {
             let way = queues.get(member.transmission_queue);
             member.is_reachable
@@ -420,7 +421,7 @@ impl Peers {
                         && !p.full.contains(queue)
                         && (!needs_consumer || p.offers.contains_key(queue))
                 })
-                && way.is_some_and(|way| way.depth() < u64::from(max_depth))
+                && way.is_some_and(|way| free_places(definition, way.depth()) > 0)
         });
         let name = candidates
             .min_by_key(|(_, member)| member.last_turn)?

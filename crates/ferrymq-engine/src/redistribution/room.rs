@@ -10,7 +10,14 @@ use crate::queues::{QueueState, Queues};
 impl Redistribution {
     /// A message is about to be added to a queue here.
     pub(crate) fn note_put(&mut self, queue: &QueueState, now: Timestamp) {
-        if self.announcement.note_put(queue) {
+        if (self.announcement).note_depth(queue, queue.depth().saturating_add(1)) {
+            self.review_soon(now);
+        }
+    }
+
+    /// Tells the other members that a queue takes no more bytes.
+    pub(crate) fn note_full(&mut self, queue: &QueueState, now: Timestamp) {
+        if self.announcement.note_depth(queue, u64::MAX) {
             self.review_soon(now);
         }
     }
@@ -54,9 +61,9 @@ impl Redistribution {
         }
         // A member without a consumer would only send it back, out of order.
         let needs_consumer = self.demand.keeps_all(queue.id()).is_some();
-        let target =
-            self.peers
-                .choose_with_room(queues, queue.name(), definition.max_depth, needs_consumer);
+        let target = self
+            .peers
+            .choose_with_room(queues, definition, needs_consumer);
         let target = target.filter(|target| length <= u64::from(target.length_max))?;
         self.note_sent(queue, &target, None, now);
         Some(target)

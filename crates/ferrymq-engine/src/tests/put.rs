@@ -58,6 +58,21 @@ fn u7_non_persistent_traffic_waits_for_nothing_and_writes_nothing() {
 }
 
 #[test]
+fn a_stored_byte_limit_applies_only_once_the_upgrade_is_confirmed() {
+    let mut w = World::new();
+    let limit = [("MAXFSIZE", ferrymq_types::AttributeValue::Number(20))];
+    w.alter_local("A", |q| q.base.kept = limit.into_iter().collect());
+    let body = "x".repeat(1024 * 1024);
+    for _ in 0..21 {
+        w.put(put("A", &body));
+    }
+    let version = ferrymq_objects::Command::VERSION_OF_BYTE_LIMITS;
+    w.engine.raise_command_version(version);
+    let refusal = w.put_refused(put("A", "x"));
+    assert_eq!(refusal, ReasonCode::Q_SPACE_NOT_AVAILABLE);
+}
+
+#[test]
 fn put_inhibited_anywhere_on_the_path_is_2051() {
     for name in ["A", "AL"] {
         let mut w = World::new();

@@ -263,13 +263,14 @@ fn queue_status_is_what_runs() {
         "\
 AMQ8450I: Display queue status details.
    QUEUE(ORDERS)                           TYPE(QUEUE)
-   CURDEPTH(12)                            DEAD(7)
-   DELAYED(4)                              FAULTED(NO)
-   HELD(5)                                 IPPROCS(2)
-   LGETDATE( )                             LGETTIME( )
-   LPUTDATE(2000-02-28)                    LPUTTIME(23.59.59)
-   MSGAGE(60)                              OPPROCS(3)
-   UNATTEND(6)                             UNCOM(YES)"
+   CURDEPTH(12)                            CURFSIZE(0)
+   DEAD(7)                                 DELAYED(4)
+   FAULTED(NO)                             HELD(5)
+   IPPROCS(2)                              LGETDATE( )
+   LGETTIME( )                             LPUTDATE(2000-02-28)
+   LPUTTIME(23.59.59)                      MSGAGE(60)
+   OPPROCS(3)                              UNATTEND(6)
+   UNCOM(YES)"
     );
     assert_eq!(
         show(&mut b, "DIS QS(*) WHERE(IPPROCS EQ 2)"),

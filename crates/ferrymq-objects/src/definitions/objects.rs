@@ -10,7 +10,7 @@ use crate::command::{Applied, DeleteKind};
 use crate::dead_letter_rule::DeadLetterRule;
 use crate::error::CommandError;
 use crate::kept::KeptObject;
-use crate::kind::{ObjectClass, ObjectKind};
+use crate::kind::{KeptKind, ObjectClass, ObjectKind};
 use crate::migrate::Rules;
 use crate::object::Object;
 use crate::policy::RedeliveryPolicy;
@@ -107,6 +107,9 @@ impl Checked for KeptObject {
         _: &QueueManager,
         _: Rules,
     ) -> Result<(), CommandError> {
+        if self.name.kind() == KeptKind::Quota {
+            self.check_patterns()?;
+        }
         match (
             before.and_then(Self::of_type),
             self.of_type(),

@@ -8,6 +8,7 @@ mod comminfo;
 mod listener;
 mod namelist;
 mod policy;
+mod quota;
 mod service;
 pub(crate) mod subscription;
 pub(crate) mod topic;
@@ -80,6 +81,7 @@ impl KeptKind {
             Self::Topic => &topic::KIND,
             Self::Subscription => &subscription::KIND,
             Self::ClientConnection => &client_connection::KIND,
+            Self::Quota => &quota::KIND,
         }
     }
 }
@@ -112,6 +114,7 @@ impl KeptName {
             | KeptKind::AuthenticationInformation
             | KeptKind::CommunicationInformation
             | KeptKind::Policy
+            | KeptKind::Quota
             | KeptKind::Topic => ObjectName::new(name)?.as_str().into(),
         };
         Ok(Self { kind, name })
@@ -192,6 +195,7 @@ const EVERY: &[ObjectKind] = &[
     ObjectKind::Kept(KeptKind::Topic),
     ObjectKind::Kept(KeptKind::Subscription),
     ObjectKind::Kept(KeptKind::ClientConnection),
+    ObjectKind::Kept(KeptKind::Quota),
 ];
 
 // The read-only attributes. `DISPLAY` shows the count first and the dates last.

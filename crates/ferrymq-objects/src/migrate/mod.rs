@@ -9,7 +9,7 @@ use ferrymq_types::{AttributeValue, QueueManagerName, Timestamp};
 
 use crate::attribute::Attributes;
 use crate::command::{Action, Author, Command, RequestId};
-use crate::kind::ObjectKind;
+use crate::kind::{KeptKind, ObjectClass, ObjectKind};
 use crate::lookup::declaration;
 use crate::redelivery::naming::Naming;
 
@@ -91,6 +91,9 @@ impl Command {
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
     pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;
 
+    /// The first version with quotas, and in which `MAXFSIZE` limits a queue.
+    pub const VERSION_OF_BYTE_LIMITS: u32 = 14;
+
     /// The first version with replicated users.
     pub const VERSION_OF_USERS: u32 = 9;
 
@@ -105,7 +108,13 @@ impl Command {
         action: Action,
     ) -> Self {
         let action = action.with_stored_names();
-        let lowest = author.as_ref().map_or(AT_FIRST, |_| Self::VERSION_MIN);
+        let class = action.object().map(|(kind, ..)| kind.class());
+        let class = class.or_else(|| Some(action.deleted()?.0.class()));
+        let lowest = if class == Some(ObjectClass::Kept(KeptKind::Quota)) {
+            Self::VERSION_OF_BYTE_LIMITS
+        } else {
+            author.as_ref().map_or(AT_FIRST, |_| Self::VERSION_MIN)
+        };
         let attributes = action.attributes().into_iter();
         let versions = attributes.flat_map(|(kind, all)| {
             all.iter()

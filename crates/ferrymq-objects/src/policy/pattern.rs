@@ -38,6 +38,33 @@ pub enum PatternError {
 const ONE_WORD: &str = "*";
 const REST: &str = ">";
 
+/// Whether the text of a valid pattern, which may still end in `#`, matches a name.
+pub(crate) fn pattern_matches(pattern: &str, name: &str) -> bool {
+    #[cfg(test)]
+    crate::tests::count_work();
+    // Most patterns differ from the name before their first wildcard, which is cheaper to see than to split both into words.
+    let literal = pattern
+        .bytes()
+        .take_while(|byte| !matches!(byte, b'*' | b'>' | b'#'));
+    if literal
+        .zip(name.bytes())
+        .any(|(ours, theirs)| ours != theirs)
+    {
+        return false;
+    }
+    let mut names = name.split('.');
+    for word in pattern.split('.') {
+        if word == REST || word == "#" {
+            return true;
+        }
+        match names.next() {
+            Some(name) if word == ONE_WORD || word == name => {}
+            Some(_) | None => return false,
+        }
+    }
+    names.next().is_none()
+}
+
 impl RedeliveryPattern {
     /// Checks a pattern.
     ///
@@ -78,30 +105,7 @@ impl RedeliveryPattern {
     /// Whether a name is meant.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
-        #[cfg(test)]
-        crate::tests::count_work();
-        // Most patterns differ from the name before their first wildcard, which is cheaper to see than to split both into words.
-        let literal = self
-            .0
-            .bytes()
-            .take_while(|byte| !matches!(byte, b'*' | b'>'));
-        if literal
-            .zip(name.bytes())
-            .any(|(ours, theirs)| ours != theirs)
-        {
-            return false;
-        }
-        let mut names = name.split('.');
-        for word in self.0.split('.') {
-            if word == REST {
-                return true;
-            }
-            match names.next() {
-                Some(name) if word == ONE_WORD || word == name => {}
-                Some(_) | None => return false,
-            }
-        }
-        names.next().is_none()
+        pattern_matches(&self.0, name)
     }
 
     /// Whether the first word is no wildcard and is that of the name.

@@ -14,8 +14,8 @@ use crate::kind::ObjectKind::{
 };
 use crate::table::codec::{Enabled, Limit, Milliseconds, Tenths, YesNo, date, time};
 use crate::table::forms::{
-    DESCRIPTION, EVENT_NUMBERS, MESSAGE_LENGTH, NAME, NINES, POSITIVE, PRIORITY, SHOWN, YES_NO,
-    limit, number, number_or, one_of, text, words,
+    DESCRIPTION, EVENT_NUMBERS, MEGABYTES_MAX, MESSAGE_LENGTH, NAME, NINES, POSITIVE, PRIORITY,
+    SHOWN, YES_NO, limit, number, number_or, one_of, text, words,
 };
 use crate::table::reasons::{CLUSTER_QUEUES, CUSTOM, MEDIA, STATISTICS, TRACES};
 use crate::table::{NoEffect, Part, Row, Tabled, Words, attributes, part, uniform};
@@ -47,7 +47,6 @@ const RESPONSES: NoEffect =
     NoEffect::new("each application chooses synchronous or asynchronous puts");
 const READ_AHEAD: NoEffect = NoEffect::new("each consumer sets its own prefetch");
 const LISTS: NoEffect = NoEffect::new("distribution lists are not supported");
-const FILES: NoEffect = NoEffect::new("all queues share one store");
 const RETENTION: NoEffect = NoEffect::new("the retention interval is informational");
 const CELLS: NoEffect = NoEffect::new("cell directories are not supported");
 const STREAMING: NoEffect = NoEffect::missed("messages are not copied to a second queue");
@@ -99,7 +98,7 @@ attributes! {
     IMGRCOVQ: LOCAL_MODEL, words(&["QMGR", "YES", "NO"]) => ignored("QMGR", MEDIA);
     INITQ: LOCAL_MODEL, NAME => field(QLOCAL, initiation_queue).inquiry("InitiationQName", &[]);
     MAXDEPTH: LOCAL_MODEL, NINES => field(QLOCAL, max_depth).inquiry("MaxQDepth", &[]);
-    MAXFSIZE: LOCAL_MODEL, number_or("DEFAULT", 20, 267_386_880) => ignored("DEFAULT", FILES);
+    MAXFSIZE: LOCAL_MODEL, number_or("DEFAULT", 20, MEGABYTES_MAX as u64) => sparse("DEFAULT");
     MAXMSGL: LOCAL_MODEL, MESSAGE_LENGTH => field(QLOCAL, max_message_length).inquiry("MaxMsgLength", &[]);
     MONQ: LOCAL_MODEL, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
     MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence).inquiry("MsgDeliverySequence", &[("PRIORITY", 0), ("FIFO", 1)]).label("Delivery", "Delivery order");
@@ -168,6 +167,12 @@ impl Tabled for Queue {
 
 // The accessors of `sparse` attributes.
 impl LocalQueue {
+    /// `MAXFSIZE`: the megabytes of messages at which it refuses more. `None`, the default, is no limit.
+    #[must_use]
+    pub fn max_megabytes(&self) -> Option<u64> {
+        keys::MAXFSIZE.get(&self.base.kept)?.as_u64()
+    }
+
     /// `ORDERKEY`: messages with the same value of this property are processed in order. `None`, the default, keeps no such order.
     #[must_use]
     pub fn order_key(&self) -> Option<&str> {

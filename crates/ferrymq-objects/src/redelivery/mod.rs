@@ -5,7 +5,7 @@ mod lookup;
 pub(crate) mod naming;
 
 mod policies;
-mod subscriptions;
+pub(crate) mod subscriptions;
 pub(crate) mod targets;
 
 use core::cmp::Reverse;

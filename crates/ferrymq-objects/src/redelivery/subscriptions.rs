@@ -21,6 +21,11 @@ fn dotted(topic: &str) -> String {
     topic.trim_start_matches('/').replace('/', ".")
 }
 
+/// The name by which patterns match the managed queue of a subscription.
+pub(crate) fn name_by_topic(subscriber: &Subscriber) -> String {
+    [TOPICS, &dotted(&subscriber.topic)].concat()
+}
+
 fn own_label(subscriber: &Subscriber, topic: &str) -> String {
     if subscriber.durable {
         [DURABLE, &subscriber.name].concat()
@@ -87,7 +92,7 @@ impl QueueManager {
         let matched = if is_named {
             queue.to_string()
         } else {
-            [TOPICS, &dotted(&subscriber.topic)].concat()
+            name_by_topic(subscriber)
         };
         let mut policy = self.redelivery_with_threshold(&matched, usage, backout_threshold)?;
         let dead = policy.dead_letter_queue.iter_mut();

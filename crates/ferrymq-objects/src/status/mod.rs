@@ -2,7 +2,7 @@
 
 mod channel;
 
-use ferrymq_types::{CorrelationId, Timestamp};
+use ferrymq_types::{CorrelationId, ObjectId, Timestamp};
 
 use crate::kept::KeptObject;
 use crate::queue::Usage;
@@ -17,6 +17,9 @@ pub use channel::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ConnectionId(pub u64);
 
+/// The unit of `MAXFSIZE` and `CURFSIZE`, in bytes.
+pub const MEGABYTE: u64 = 1024 * 1024;
+
 /// Statistics of a local queue.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueueStatistics {
@@ -26,6 +29,10 @@ pub struct QueueStatistics {
     pub max_depth: u32,
     /// `CURDEPTH`: committed and uncommitted messages.
     pub depth: u64,
+    /// `CURFSIZE`, in bytes: their headers and bodies, and a fixed size for each.
+    pub bytes: u64,
+    /// The quotas towards which they count.
+    pub quotas: Vec<ObjectId>,
     /// `UNCOM`: messages put or got in open units of work.
     pub uncommitted: u64,
     /// `IPPROCS`: waiting gets and sending channels.

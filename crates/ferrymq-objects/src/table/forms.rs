@@ -19,6 +19,9 @@ pub(crate) const SHOWN: AttributeForm = text(48);
 /// How programs know whether an event is reported.
 pub(crate) const EVENT_NUMBERS: WordNumbers = &[("DISABLED", 0), ("ENABLED", 1)];
 
+/// The highest `MAXFSIZE`. Source: IBM MQ, "DEFINE queues".
+pub(crate) const MEGABYTES_MAX: u32 = 267_386_880;
+
 pub(super) const NO_LIMIT: &str = "NOLIMIT";
 
 /// A number or `NOLIMIT`.

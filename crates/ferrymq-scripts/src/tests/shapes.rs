@@ -75,6 +75,11 @@ const SHAPES: &[(&str, &str, &[&str])] = &[
     ("TOPIC(*)", "AMQ8", &["TOPIC", "TYPE"]),
     ("SUB(*)", "AMQ8", &["SUB"]),
     ("POLICY(*)", "FMQ8026I", &["POLICY"]),
+    (
+        "QUOTA(*)",
+        "FMQ8043I",
+        &["QUOTA", "CURFSIZE", "MATCH", "MAXFSIZE"],
+    ),
     ("AUTHREC", "AMQ8", &["PROFILE"]),
     (
         "REDELIVERY(*)",

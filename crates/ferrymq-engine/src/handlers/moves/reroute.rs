@@ -2,14 +2,14 @@
 
 use std::iter::successors;
 
-use ferrymq_types::{ChannelName, ObjectId, ReasonCode, Sequence};
+use ferrymq_types::{ChannelName, ObjectId, Sequence};
 
 use super::MoveHandler;
 use crate::api::{ChannelHealth, MatchIds, State, Step};
 use crate::entry::{Entry, Key};
 use crate::handlers::relocation::{Plan, Reroute, relocation_handler};
 use crate::limits::SELECTION_ROWS_MAX;
-use crate::queues::{Leaving, Wanted};
+use crate::queues::{Leaving, Wanted, is_full};
 use crate::redistribution::transit::may_be_moving;
 use crate::requests::{FetchedFor, RowsFor};
 use crate::routes::{NOT_FIXED, Pass};
@@ -112,7 +112,7 @@ impl MoveHandler<'_> {
 
     fn has_room(&self, queue: ObjectId) -> bool {
         let definition = self.queues.definition(queue);
-        definition.is_none_or(|it| self.queues.check_room(it, 0) != Err(ReasonCode::Q_FULL))
+        definition.is_none_or(|it| !self.queues.check_room(it, 0).is_err_and(is_full))
     }
 
     fn next_waiting(

@@ -24,7 +24,7 @@ use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Checked, Report, routing_handler, set_reply_to};
 use crate::journal::{Detail, Journal, Note};
-use crate::queues::Queues;
+use crate::queues::{Queues, free_places};
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -331,7 +331,7 @@ impl Copies {
         let q = queues.get(queue).ok_or(ReasonCode::Q_DELETED)?;
         let full = q
             .definition()
-            .is_some_and(|d| q.depth().saturating_add(*planned) >= u64::from(d.max_depth));
+            .is_some_and(|d| free_places(d, q.depth()) <= *planned);
         if full && !self.is_accepted {
             return Err(ReasonCode::Q_FULL);
         }

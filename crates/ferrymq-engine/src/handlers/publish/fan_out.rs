@@ -10,6 +10,7 @@ use super::cluster::{ACCEPTED_PROPERTY, is_retained_only, time_of};
 use super::{Copies, CopyHandler, Publication, without_publication};
 use crate::api::{ConnectionId, Failure, ObjectName, Step};
 use crate::handlers::routing::check_descriptor;
+use crate::queues::is_full;
 use crate::topics::{PUBLICATION_REACH_MAX, PublishedTo, Topics, version_of};
 
 /// The connection that publishes, and its JMS client id.
@@ -163,7 +164,7 @@ impl CopyHandler<'_> {
             let mut addressed =
                 self.address_copy(step, number, publication, may_dead_letter, copies);
             if must
-                && addressed == Err(ReasonCode::Q_FULL)
+                && addressed.is_err_and(is_full)
                 && publication.is_from_another
                 && self.catalog.homes().is_some()
             {

@@ -130,6 +130,9 @@ impl PutHandler<'_> {
             && let Some(queue) = self.queues.get(route.queue.base.id)
         {
             self.redistribution.note_put(queue, step.now);
+            if self.queues.lacks_space(queue) {
+                self.redistribution.note_full(queue, step.now);
+            }
         }
         let overflows = self.redistribution.is_member()
             && !wish.is_accepted

@@ -6,6 +6,7 @@ use ferrymq_types::{MessageDescriptor, Placement, ReasonCode, RequestedReport, T
 use super::PutHandler;
 use crate::api::{ConnectionId, Failure, Put};
 use crate::handlers::routing::Route;
+use crate::queues::free_places;
 use crate::redistribution::transit;
 
 impl PutHandler<'_> {
@@ -32,7 +33,7 @@ impl PutHandler<'_> {
                 .map_or(name, |(q, _)| &q.base.name);
             if self.redistribution.refusal_at(member, name) == Some(ReasonCode::Q_FULL) {
                 let text = format!(
-                    "the queue is full on member {member}; try again later, or raise its MAXDEPTH"
+                    "the queue is full on member {member}; try again later, or raise its MAXDEPTH, or the MAXFSIZE that it or its quota has reached"
                 );
                 return Err(Failure::of(ReasonCode::Q_FULL, name).explained(&text));
             }
@@ -46,7 +47,7 @@ impl PutHandler<'_> {
             return Err(Failure::of(ReasonCode::PUT_INHIBITED, name).explained(text));
         }
         self.redistribution.note_put(queue, now);
-        if queue.depth() < u64::from(route.queue.max_depth) {
+        if free_places(route.queue, queue.depth()) > 0 {
             return Ok(false);
         }
         let length = (put.header.len() as u64)

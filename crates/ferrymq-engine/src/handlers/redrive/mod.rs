@@ -28,7 +28,7 @@ use crate::entry::Entry;
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Moving, Plan, relocation_handler, topic_of_origin};
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
-use crate::queues::{HEADERLESS, dump_item};
+use crate::queues::{HEADERLESS, dump_item, is_full};
 use crate::requests::{Pending, PendingMove, RowsFor};
 use crate::work::{BTreeMap, BTreeSet};
 
@@ -456,7 +456,7 @@ impl RedriveHandler<'_> {
                 &mut plan,
             );
             answer.waits_for = result.err().filter(|reason| {
-                [ReasonCode::Q_FULL, ReasonCode::STORAGE_MEDIUM_FULL].contains(reason)
+                (is_full(*reason) || *reason == ReasonCode::STORAGE_MEDIUM_FULL)
                     && page.request.job.is_some()
             });
             if plan.is_full || answer.waits_for.is_some() {

@@ -11,7 +11,7 @@ use crate::entry::ROW_BYTES;
 use crate::handlers::publish::Room;
 use crate::handlers::routing::{Report, beside_original, routing_handler};
 use crate::journal::Note;
-use crate::queues::mark_arrival;
+use crate::queues::{free_places, is_full, mark_arrival};
 
 impl RelocationHandler<'_> {
     /// Passes on whether the message in `row` has arrived, as it leaves `queue`.
@@ -77,10 +77,9 @@ impl RelocationHandler<'_> {
             }
             Some(Report::Nowhere(Note {
                 from,
-                reason:
-                    AccountReason::Discarded(reason @ (ReasonCode::Q_FULL | ReasonCode::PUT_INHIBITED)),
+                reason: AccountReason::Discarded(reason),
                 ..
-            })) => {
+            })) if is_full(*reason) || *reason == ReasonCode::PUT_INHIBITED => {
                 plan.operation.set_target(from.to_string());
                 Err(*reason)
             }
@@ -93,9 +92,8 @@ impl RelocationHandler<'_> {
         let planned = plan.reports.iter().filter(|it| it.0 == queue).count() as u64;
         planned > 0
             && self.queues.get(queue).is_some_and(|q| {
-                let depth = q.depth().saturating_add(planned);
                 q.definition()
-                    .is_some_and(|it| depth >= u64::from(it.max_depth))
+                    .is_some_and(|it| free_places(it, q.depth()) <= planned)
             })
     }
 }

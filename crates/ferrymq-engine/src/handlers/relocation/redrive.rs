@@ -22,6 +22,7 @@ use crate::dead_letters::{
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
+use crate::queues::{free_places, is_full};
 use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
@@ -343,10 +344,8 @@ impl RelocationHandler<'_> {
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
         let depth = self.queues.depth(target.base.id);
-        plan.operation.reserve(
-            target.base.id,
-            u64::from(target.max_depth).saturating_sub(depth),
-        )
+        plan.operation
+            .reserve(target.base.id, free_places(target, depth))
     }
 
     /// Plans that a message goes to a queue: on its way again, or dead if that is what the queue is for.
@@ -440,7 +439,7 @@ impl RelocationHandler<'_> {
         // A message that stays on its queue needs no free place.
         let stays = target.base.id == moving.queue;
         match self.queues.check_room(target, length) {
-            Err(ReasonCode::Q_FULL) if stays => {}
+            Err(reason) if stays && is_full(reason) => {}
             other => other?,
         }
         let is_faulted = descriptor

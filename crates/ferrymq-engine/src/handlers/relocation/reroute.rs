@@ -11,6 +11,7 @@ use ferrymq_types::{
 use super::{Moved, Plan, RelocationHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::handlers::availability::availability_handler;
+use crate::queues::is_full;
 use crate::routes::{NOT_FIXED, Pass, Wish};
 use crate::topics::PUBLICATIONS;
 
@@ -119,7 +120,7 @@ impl RelocationHandler<'_> {
                 length = length.saturating_add(moved.descriptor.properties.length() as u64);
             }
             let room = self.queues.check_room(&target, length);
-            if room == Err(ReasonCode::Q_FULL) {
+            if room.is_err_and(is_full) {
                 self.queues.report_full(self.catalog, step, to);
                 pass.block(to);
             }

@@ -6,6 +6,7 @@ use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use super::{Route, RoutingHandler};
 use crate::api::Failure;
 use crate::limits::OVERFILL_MAX;
+use crate::queues::free_places;
 
 /// Whether every member of the uniform cluster has this definition.
 pub(super) fn is_shared(queue: &Queue) -> bool {
@@ -49,8 +50,9 @@ impl RoutingHandler<'_> {
 
     /// Whether the full queue of a route takes the message all the same.
     pub(super) fn may_overfill(&self, route: &Route<'_>) -> bool {
-        let limit = u64::from(route.queue.max_depth).saturating_add(OVERFILL_MAX);
-        let queue = self.queues.get(route.queue.base.id);
-        route.is_accepted && queue.is_some_and(|queue| queue.depth() < limit)
+        let depth = self.queues.depth(route.queue.base.id);
+        route.is_accepted
+            && (depth < OVERFILL_MAX
+                || free_places(route.queue, depth.saturating_sub(OVERFILL_MAX)) > 0)
     }
 }

@@ -17,6 +17,7 @@ use ferrymq_types::{
 use super::handler;
 use crate::api::{Failure, ObjectName, Put, PutDone, Step};
 use crate::catalog::{Catalog, presume_putter};
+use crate::queues::is_full;
 use crate::routes::{NOT_FIXED, Resolved, Wish};
 use crate::topics::is_managed;
 
@@ -325,13 +326,14 @@ impl RoutingHandler<'_> {
                 step,
             ),
         };
-        if let Err(reason) = self.queues.check_room(queue, message.data_length() as u64)
-            && !(reason == ReasonCode::Q_FULL && self.may_overfill(route))
+        let (length, has_failed) = (message.data_length(), message.descriptor.failure.is_some());
+        if let Err(why) = (self.queues).check_room_for_put(queue, length as u64, has_failed)
+            && !(is_full(why.reason) && self.may_overfill(route))
         {
-            if reason == ReasonCode::Q_FULL {
+            if why.reason == ReasonCode::Q_FULL {
                 self.queues.report_full(self.catalog, step, queue.base.id);
             }
-            return Err(Failure::of(reason, &queue.base.name));
+            return Err(why);
         }
         Ok(Checked {
             queue: queue.base.id,

@@ -11,16 +11,24 @@ use crate::invocation::{Invocation, Retry};
 pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     let admin = connected.admin();
+    let mut state = admin.call(GetUpgradeRequest {}).await?;
+    let (changes, lost_access) = (state.changes.clone(), state.lost_access.clone());
     if confirm {
         admin.call(ConfirmUpgradeRequest {}).await?;
+        state = admin.call(GetUpgradeRequest {}).await?;
     }
-    let state = admin.call(GetUpgradeRequest {}).await?;
-    // The last two are always empty: `config check` lists the access that an upgrade has taken away.
+    // `unchecked` is always empty, because every node has all definitions.
     let document = json!({
         "release": state.release, "awaits_confirmation": state.awaits_confirmation, "obstacles": state.obstacles,
-        "lost_access": [], "unchecked": [],
+        "changes": changes, "lost_access": lost_access, "unchecked": [],
     });
-    invocation.output.answer(&describe(&state), &document)
+    invocation.output.answer(&describe(&state), &document)?;
+    if invocation.output.is_text() {
+        invocation
+            .output
+            .lines(lost_access.iter().chain(&changes))?;
+    }
+    Ok(())
 }
 
 /// What `cluster health` adds. It reports problems itself, so a failed call adds nothing.

@@ -176,7 +176,9 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
         ))?;
     }
     for refusal in &found.refusals {
-        let fate = if refusal.reason == ReasonCode::Q_FULL.get() {
+        let fate = if [ReasonCode::Q_FULL, ReasonCode::Q_SPACE_NOT_AVAILABLE]
+            .contains(&ReasonCode::new(refusal.reason))
+        {
             "wait"
         } else {
             "stay"

@@ -298,6 +298,9 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
         (ReasonCode::NOT_AUTHORIZED, _) => format!(
             "{target}: the user who put the message may not put there; see docs/reference/dead-letters.md#authority-for-a-retry for the record to set, or have an administrator run `ferrymq dlq move QUEUE TARGET --id ID`"
         ),
+        (ReasonCode::Q_SPACE_NOT_AVAILABLE, _) => {
+            format!("{target} or its quota has reached its MAXFSIZE; drain it, or raise that")
+        }
         (ReasonCode::Q_FULL, _) => {
             format!("queue {target} is full; drain it, or raise its MAXDEPTH")
         }
