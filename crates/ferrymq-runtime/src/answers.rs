@@ -2,7 +2,7 @@
 
 use std::task::Waker;
 
-use ferrymq_engine::{Failure, Reply};
+use ferrymq_engine::{Failure, HandleId, Reply, RequestId};
 use ferrymq_types::UnitOfWorkId;
 use parking_lot::Mutex;
 
@@ -14,6 +14,17 @@ pub struct CallTag {
     pub call_id: u64,
     pub kind: Kind,
     pub unit: Option<CallUnit>,
+    pub basis: Option<Basis>,
+}
+
+/// What gives a call its authority, for as long as that is not revoked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Basis {
+    /// Its own check: it is an open, or a read by name that waits.
+    Request(RequestId),
+    Handle(HandleId),
+    /// It closes this handle, which needs no authority.
+    Closing(HandleId),
 }
 
 impl CallTag {
@@ -23,6 +34,7 @@ impl CallTag {
             call_id,
             kind,
             unit: None,
+            basis: None,
         }
     }
 }

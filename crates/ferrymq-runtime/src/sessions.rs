@@ -5,11 +5,12 @@ pub mod evacuation;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use ferrymq_authority::{EVERYBODY, User};
 use ferrymq_mqsc::ConnectionStatus;
-use ferrymq_objects::ObjectMap;
+use ferrymq_objects::{Entity, ObjectMap, QueueManager, changed_keys};
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::Timestamp;
 use parking_lot::Mutex;
@@ -38,6 +39,42 @@ pub struct Sessions {
     entrance: Arc<tokio::sync::RwLock<()>>,
     evacuating: tokio::sync::Mutex<()>,
     started: AtomicU64,
+    round: AtomicU64,
+}
+
+/// A session that can repeat its authority checks.
+pub trait Recheck: Send + Sync + std::fmt::Debug {
+    fn user(&self) -> &User;
+
+    /// Ends the readers that would be refused now. The engine hears of that before any later request.
+    fn recheck(&self);
+}
+
+/// The users and groups whose authority records differ. If the enforcement does, that is everybody.
+pub(crate) fn with_changed_records(
+    before: &QueueManager,
+    after: &QueueManager,
+) -> BTreeSet<Entity> {
+    let mut entities = BTreeSet::new();
+    if before.attributes.authority_checks != after.attributes.authority_checks {
+        entities.insert(Entity::Group(EVERYBODY.to_owned()));
+    }
+    for profile in changed_keys(&before.authorities, &after.authorities) {
+        let [old, new] = [before, after].map(|it| it.authorities.get(profile));
+        let named = old.into_iter().chain(new).flat_map(|it| it.keys());
+        let differs = |entity: &&Entity| {
+            old.and_then(|it| it.get(*entity)) != new.and_then(|it| it.get(*entity))
+        };
+        entities.extend(named.filter(differs).cloned());
+    }
+    entities
+}
+
+pub(crate) fn is_among(user: &User, entities: &BTreeSet<Entity>) -> bool {
+    entities.iter().any(|entity| match entity {
+        Entity::Principal(name) => *name == user.name,
+        Entity::Group(name) => name == EVERYBODY || user.groups.contains(name),
+    })
 }
 
 /// A running session.
@@ -54,6 +91,7 @@ pub struct Entry {
     /// Set if the listener can end the session in good order.
     dismissal: OnceLock<CancellationToken>,
     pub notice: Notice,
+    pub checker: OnceLock<Weak<dyn Recheck>>,
     /// The JMS client id whose home it holds.
     client_id: OnceLock<String>,
     /// Since when all the messages of a client that is to move have arrived.
@@ -85,6 +123,24 @@ impl Sessions {
         self.running.lock().len()
     }
 
+    /// Rises after each change of definitions. An authority check of an earlier round is out of date.
+    pub fn round(&self) -> u64 {
+        self.round.load(Ordering::SeqCst)
+    }
+
+    pub fn begin_round(&self) {
+        self.round.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Ends the readers whose authority is gone, in the sessions of the users that are `concerned`. It may take long.
+    pub fn recheck(&self, concerned: impl Fn(&User) -> bool) {
+        let all = self.snapshot();
+        let sessions = all.values().filter_map(|it| it.checker.get()?.upgrade());
+        for session in sessions.filter(|it| concerned(it.user())) {
+            session.recheck();
+        }
+    }
+
     /// Lists a session.
     pub fn list(
         self: &Arc<Self>,
@@ -102,6 +158,7 @@ impl Sessions {
             stop: CancellationToken::new(),
             dismissal: OnceLock::new(),
             notice: Notice::default(),
+            checker: OnceLock::new(),
             client_id: OnceLock::new(),
             drained: OnceLock::new(),
             ended: CancellationToken::new(),

@@ -75,7 +75,7 @@ async fn two_applications_may_do_what_records_allow_each() {
     assert_eq!(put_get_browse(&nodes, "other").await, [2035, 2035, 0]);
     assert_eq!(put_get_browse(&nodes, "app").await, [0, 0, 0]);
 
-    // What is taken away is gone with the next open, also of a session that runs.
+    // What is taken away is gone at once, also for a session that runs.
     let session = client(&nodes, "app")
         .await
         .session()

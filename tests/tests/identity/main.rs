@@ -12,6 +12,7 @@ mod late_names;
 mod manual;
 mod partner;
 mod precedence;
+mod revocation;
 mod roles;
 mod routes;
 mod support;

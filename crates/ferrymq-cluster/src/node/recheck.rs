@@ -1,5 +1,5 @@
-//! Closes open connections that would no longer be admitted. TLS verifies a certificate only at the handshake, and a session is
-//! authorised only when it begins.
+//! Closes open connections that would no longer be admitted, and ends readers that have lost their authority. TLS verifies a
+//! certificate only at the handshake, and a session is authorised only when it begins.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,16 +22,24 @@ const CHAINS_INTERVAL: Duration = Duration::from_secs(300);
 
 pub(super) async fn run(queue_managers: Arc<QueueManagers>) {
     let (mut conditions, mut chains) = (ConditionCheck::default(), ChainCheck::default());
+    let mut checked_index = 0;
     loop {
         tokio::select! {
             () = queue_managers.host().cancelled() => return,
             () = tokio::time::sleep(TICK) => {}
         }
         let queue_managers = queue_managers.clone();
+        let index = queue_managers.served();
+        let has_changed = std::mem::replace(&mut checked_index, index) != index;
         // Thousands of signatures must not occupy a thread that serves clients.
         let checked = tokio::task::spawn_blocking(move || {
             let open = queue_managers.host().connections().registry().open();
-            conditions.run(&open, queue_managers.served());
+            conditions.run(&open, index);
+            for local in queue_managers.all_local().iter().filter(|_| has_changed) {
+                // The definitions of other queue managers count too.
+                local.handle.sessions().begin_round();
+                local.handle.sessions().recheck(|_| true);
+            }
             if let Some(tls) = queue_managers.host().tls() {
                 chains.run(&open, tls.current(), queue_managers.host().clock().now());
             }

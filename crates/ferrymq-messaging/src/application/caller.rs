@@ -194,16 +194,11 @@ impl Caller {
     /// The engine's request for an open, and whether it makes a dynamic queue.
     pub(super) fn open(&self, call: OpenCall) -> Result<(Request, bool), Failure> {
         let (asker, queue_manager) = (&self.client.asker, self.queue_manager());
-        let mut wanted = Vec::from_iter(call.options.input.map(|_| Authority::Get));
-        wanted.extend(needed(&[
-            (call.options.browse, Authority::Browse),
-            (call.options.output, Authority::Put),
-            (call.options.inquire, Authority::Inquire),
-            (call.options.set, Authority::Set),
-        ]));
-        wanted.extend(contexts(&call.options));
-        self.may_open(&call.name, &wanted)?;
+        self.may_open(&call.name, &to_open(&call.options))?;
         let makes_queue = self.is_model(&call.name.queue);
+        if makes_queue {
+            self.check_quota_name(&call.dynamic_name)?;
+        }
         if makes_queue && let Ok(name) = QueueName::new(&call.dynamic_name) {
             self.check_dynamic_name(name)?;
         }
@@ -217,6 +212,18 @@ impl Caller {
             selector: selector(&call.selector)?,
         };
         Ok((request.into(), makes_queue))
+    }
+
+    /// A queue that would count towards a quota needs `PUT`. Otherwise its creator could fill another team's quota, or take its names.
+    fn check_quota_name(&self, asked: &str) -> Result<(), Failure> {
+        let asked = Some(asked.trim_end_matches(' ')).filter(|it| !it.is_empty());
+        // The digit stands for the generated end.
+        match QueueName::new(&asked.unwrap_or("AMQ.*").replace('*', "0")) {
+            Ok(name) if !self.definitions().quotas_of(name.as_str(), None).is_empty() => {
+                self.may_open(&ObjectName::local(name), &[Authority::Put])
+            }
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Whether the caller may create a queue of this name from a model.
@@ -312,9 +319,7 @@ impl Caller {
         name: TopicName,
         options: OpenOptions,
     ) -> Result<Request, Failure> {
-        let mut wanted = needed(&[(options.browse, Authority::Browse)]);
-        wanted.extend(contexts(&options));
-        self.may_publish(&name, &wanted)?;
+        self.may_topic(&name.object, &name.string, &to_open_topic(&options))?;
         let options = OpenOptions {
             may_delete: false,
             ..options
@@ -322,17 +327,21 @@ impl Caller {
         Ok(request::OpenTopic { name, options }.into())
     }
 
-    /// A subscriber needs authority for the topic, and for a queue of its choice.
-    pub(super) fn subscribe(&self, mut call: Box<Subscribe>) -> Result<Request, Failure> {
+    /// A subscriber needs authority for the topic, which is the `stored` one if it names none, and for a queue of its choice.
+    pub(super) fn subscribe(
+        &self,
+        mut call: Box<Subscribe>,
+        stored: Option<&str>,
+    ) -> Result<Request, Failure> {
         let text = |keyword| {
             let value = call.attributes.get(keyword);
             value.and_then(AttributeValue::as_str).unwrap_or_default()
         };
-        let wanted = needed(&[
-            (call.create, Authority::Subscribe),
-            (call.resume, Authority::Resume),
-        ]);
-        self.may_topic(text("TOPICOBJ"), text("TOPICSTR"), &wanted)?;
+        self.may_topic(
+            text("TOPICOBJ"),
+            stored.unwrap_or_else(|| text("TOPICSTR")),
+            &to_subscribe(&call),
+        )?;
         self.check_group(call.durable)?;
         if call.attributes.get("DEST").is_some() {
             let queue = object_name(text("DEST"), text("DESTQMGR"))?;
@@ -357,8 +366,7 @@ impl Caller {
         asker.may(self.queue_manager(), Attempt::Open, object, wanted)
     }
 
-    /// Whether the caller may open a queue for all of `wanted`: 2035 if not. Asked once for each open; what is done through a handle was
-    /// asked when it was opened.
+    /// Whether the caller may open a queue for all of `wanted`: 2035 if not.
     pub(super) fn may_open(&self, name: &ObjectName, wanted: &[Authority]) -> Result<(), Failure> {
         let asker = &self.client.asker;
         asker.may_open(self.queue_manager(), name, wanted)
@@ -394,6 +402,32 @@ impl Caller {
 fn needed(all: &[(bool, Authority)]) -> Vec<Authority> {
     let asked = all.iter().filter(|(is_asked, _)| *is_asked);
     asked.map(|(_, authority)| *authority).collect()
+}
+
+pub(super) fn to_open(options: &OpenOptions) -> Vec<Authority> {
+    let mut wanted = needed(&[
+        (options.input.is_some(), Authority::Get),
+        (options.browse, Authority::Browse),
+        (options.output, Authority::Put),
+        (options.inquire, Authority::Inquire),
+        (options.set, Authority::Set),
+    ]);
+    wanted.extend(contexts(options));
+    wanted
+}
+
+pub(super) fn to_open_topic(options: &OpenOptions) -> Vec<Authority> {
+    let mut wanted = needed(&[(options.browse, Authority::Browse)]);
+    wanted.extend(contexts(options));
+    wanted.push(Authority::Publish);
+    wanted
+}
+
+pub(super) fn to_subscribe(call: &Subscribe) -> Vec<Authority> {
+    needed(&[
+        (call.create, Authority::Subscribe),
+        (call.resume, Authority::Resume),
+    ])
 }
 
 fn contexts(options: &OpenOptions) -> Vec<Authority> {

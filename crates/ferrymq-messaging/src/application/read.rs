@@ -74,7 +74,7 @@ impl Caller {
         token: &[u8],
     ) -> Result<Option<Sequence>, Failure> {
         if let Some(name) = named {
-            self.may_open(&ObjectName::local(name.clone()), &[authority])?;
+            self.may_read(name, authority)?;
             self.identify_reader(name);
         }
         if token.is_empty() {
@@ -82,6 +82,25 @@ impl Caller {
         }
         let id = self.queue_manager().objects().attributes.id;
         message_token::place_of(&id, token).map_err(|reason| failed(reason, named))
+    }
+
+    pub(super) fn may_read(&self, queue: &QueueName, authority: Authority) -> Result<(), Failure> {
+        self.may_open(&ObjectName::local(queue.clone()), &[authority])
+    }
+
+    /// Waits until a change of definitions takes away the authority of a read outside a session.
+    pub(super) async fn until_refused(&self, queue: &QueueName, authority: Authority) -> Failure {
+        let mut objects = self.queue_manager().watch_objects();
+        loop {
+            objects.mark_unchanged();
+            if let Err(why) = self.may_read(queue, authority) {
+                return why;
+            }
+            if objects.changed().await.is_err() {
+                // The queue manager has stopped, and answers the read.
+                return std::future::pending().await;
+            }
+        }
     }
 
     /// Bytes of data that the caller takes: no more than its channel does.
@@ -196,11 +215,14 @@ impl Browser {
     }
 
     pub async fn next(&mut self) -> Result<Found, CallError> {
+        let Some(queue) = browsed_queue(&self.next.step).cloned() else {
+            return Err(self.caller.error(ReasonCode::HOBJ_ERROR.into()));
+        };
         loop {
+            let allowed = self.caller.may_read(&queue, Authority::Browse);
+            allowed.map_err(|why| self.caller.error(why))?;
             if let Some(browsed) = self.page.pop_front() {
-                if let Some(queue) = browsed_queue(&self.next.step) {
-                    self.next.step = BrowseStep::After(queue.clone(), browsed.cursor);
-                }
+                self.next.step = BrowseStep::After(queue, browsed.cursor);
                 return self.caller.found(Ok(Reply::Browsed(browsed)), self.reading);
             }
             self.next.wait_until = self.caller.wait_until(self.wait);
@@ -208,7 +230,12 @@ impl Browser {
             let passed = self.caller.pass_gate(&request).await;
             passed.map_err(|why| self.caller.error(why))?;
             let wanted = u32::try_from(self.wanted).unwrap_or(u32::MAX);
-            match self.caller.connection.ask_page(request, wanted).await {
+            let reply = tokio::select! {
+                biased;
+                reply = self.caller.connection.ask_page(request, wanted) => reply,
+                why = self.caller.until_refused(&queue, Authority::Browse) => Err(why),
+            };
+            match reply {
                 Ok(Reply::BrowsePage(page)) => self.page = page.into(),
                 other => return self.caller.found(other, self.reading),
             }

@@ -1,6 +1,7 @@
 //! A session: a lasting connection of an application. Calls arrive in frames, as many as were ready, and each frame is handed to the
 //! engine at once. Answers are taken as they become ready. Units of work end with the session.
 
+mod claims;
 mod consumers;
 mod exclusive;
 mod parked;
@@ -15,11 +16,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_engine::{Failure, Reply, RequestId};
 use ferrymq_mqsc::ConnectionStatus;
-use ferrymq_runtime::answers::{Answers, CallTag, CallUnit, Kind};
+use ferrymq_runtime::answers::{Answers, Basis, CallTag, CallUnit, Kind};
 use ferrymq_runtime::engine_thread::handle::{AnswerTo, Asking, Permit, stopping};
 use ferrymq_runtime::memory::put_bytes;
 use ferrymq_runtime::movable::Mobility;
-use ferrymq_runtime::sessions::Listed;
+use ferrymq_runtime::sessions::{Listed, Recheck};
 use ferrymq_transport::PeerInfo;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -90,6 +91,7 @@ struct Calls {
     /// What inquiries that are under way want, by name.
     inquiries: BTreeMap<u64, Vec<String>>,
     units: Units,
+    claims: claims::Claims,
     /// In a uniform cluster, the open subscriptions with a `DEST` queue.
     with_destination: std::collections::BTreeSet<ferrymq_engine::HandleId>,
     exclusive: ExclusiveHandles,
@@ -169,6 +171,8 @@ impl Caller {
             is_closing: AtomicBool::new(false),
             gone: CancellationToken::new(),
         });
+        let checker: Arc<dyn Recheck> = session.clone();
+        (session.listed.checker).get_or_init(|| Arc::downgrade(&checker));
         let sink = CallSink {
             session: session.clone(),
             uploads: Uploads::default(),
@@ -400,19 +404,31 @@ impl Session {
     ) -> Result<(), Failure> {
         let connection = &self.caller.connection;
         let first = connection.request_ids(asked.len() as u64);
-        connection.send(self.under_way(first, asked), Some(permit))
+        let (asking, oldest_claim) = self.under_way(first, asked);
+        connection.send(asking, Some(permit))?;
+        if let Some(round) = oldest_claim {
+            self.recheck_since(round);
+        }
+        Ok(())
     }
 
+    /// Also returns the round of the first claim among them.
     fn under_way(
         &self,
         first: RequestId,
         asked: impl ExactSizeIterator<Item = Asked>,
-    ) -> Vec<Asking> {
-        let mut calls = self.calls();
+    ) -> (Vec<Asking>, Option<u64>) {
+        let (mut calls, mut oldest_claim) = (self.calls(), None);
         calls.under_way = calls.under_way.saturating_add(asked.len());
         let ids = (first.0..).map(RequestId);
-        ids.zip(asked)
-            .map(|(id, asked)| {
+        let asking = ids
+            .zip(asked)
+            .map(|(id, mut asked)| {
+                if let Some(claim) = asked.claim {
+                    oldest_claim = oldest_claim.or(Some(claim.round()));
+                    asked.tag.basis = Some(Basis::Request(id));
+                    calls.claims.insert(Basis::Request(id), *claim);
+                }
                 if matches!(asked.tag.kind, Kind::Get(_) | Kind::Browse(_)) {
                     calls.reads.insert(asked.tag.call_id, id);
                 }
@@ -423,15 +439,15 @@ impl Session {
                     page: asked.page,
                 }
             })
-            .collect()
+            .collect();
+        (asking, oldest_claim)
     }
 
     /// Answers a call that the engine is not asked, or no more.
     async fn answer(&self, call_id: u64, unit: Option<CallUnit>, answer: Result<Reply, Failure>) {
         let tag = CallTag {
-            call_id,
-            kind: Kind::Done,
             unit,
+            ..CallTag::new(call_id, Kind::Done)
         };
         if let Ok(permit) = self.permits.acquire().await {
             permit.forget();

@@ -1,6 +1,7 @@
 //! A get outside a session. Its message is removed before it is handed over, so it is put back if the caller has given up.
 
 use ferrymq_engine::{Get, Got, Reply, Request, Source, request};
+use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
 use ferrymq_runtime::engine_thread::handle::{Answering, QueueManagerHandle, stopping};
 use ferrymq_types::{QueueName, ReasonCode};
@@ -21,6 +22,7 @@ impl Caller {
         let Source::Queue(queue) = get.source.clone() else {
             return Err(fail(ReasonCode::HOBJ_ERROR.into()));
         };
+        let waits = get.wait_until.is_some();
         let request = Request::Get(get);
         self.pass_gate(&request).await.map_err(fail)?;
         if is_late() {
@@ -34,7 +36,11 @@ impl Caller {
             answer: None,
             got: None,
         };
-        let reply = guard.answer.insert(answer).await;
+        let reply = tokio::select! {
+            biased;
+            reply = guard.answer.insert(answer) => reply,
+            why = self.until_refused(&queue, Authority::Get), if waits => return Err(fail(why)),
+        };
         guard.answer = None;
         asked.answered();
         let reply = reply.unwrap_or_else(|_| Err(stopping()));
@@ -44,6 +50,9 @@ impl Caller {
             tokio::task::yield_now().await;
             if is_late() {
                 return Ok(None);
+            }
+            if waits {
+                self.may_read(&queue, Authority::Get).map_err(fail)?;
             }
             guard.got = None;
         }

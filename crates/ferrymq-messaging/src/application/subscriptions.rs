@@ -27,7 +27,24 @@ fn definition(name: &str, wanted: &Attributes) -> Option<KeptObject> {
     KeptObject::subscription(name, &wanted).ok()
 }
 
+pub(super) const fn to_attach(wanted: &JmsSubscription) -> &'static [Authority] {
+    match wanted.name {
+        Some(_) => &[Authority::Subscribe, Authority::Resume],
+        None => &[Authority::Subscribe],
+    }
+}
+
+/// Whether a call resumes a subscription without naming its topic.
+pub(super) fn is_by_name_alone(call: &Subscribe) -> bool {
+    call.resume && call.attributes.is_empty()
+}
+
 impl Caller {
+    /// Whether its queue manager is in a uniform cluster.
+    pub(super) fn is_member(&self) -> bool {
+        self.definitions().attributes.uniform_cluster().is_some()
+    }
+
     /// Sets the client id by which durable no-local subscriptions recognise this connection's publications.
     pub async fn set_client_id(&self, client_id: &str) {
         let request = request::SetClientId(client_id.to_owned());
@@ -62,11 +79,11 @@ impl Caller {
         &self,
         wanted: JmsSubscription,
     ) -> Result<Subscribed, Failure> {
-        let authorities: &[Authority] = match wanted.name {
-            Some(_) => &[Authority::Subscribe, Authority::Resume],
-            None => &[Authority::Subscribe],
-        };
-        self.may_topic(&wanted.topic.object, &wanted.topic.string, authorities)?;
+        self.may_topic(
+            &wanted.topic.object,
+            &wanted.topic.string,
+            to_attach(&wanted),
+        )?;
         self.check_group(wanted.durable)?;
         selector(wanted.selector.trim())?;
         let name = wanted
@@ -110,17 +127,21 @@ impl Caller {
         self.connection.ask(request).await
     }
 
-    /// `MQSUB` on a member of a uniform cluster.
-    pub(super) async fn subscribe_in_cluster(
-        &self,
-        call: Box<Subscribe>,
-    ) -> Result<Reply, Failure> {
+    /// `MQSUB` by name alone, or on a member of a uniform cluster.
+    pub(super) async fn subscribe_in_steps(&self, call: Box<Subscribe>) -> Result<Reply, Failure> {
         let (name, attributes) = (call.name.clone(), call.attributes.clone());
         let (creates, is_durable, wants_retained) =
             (call.create, call.durable, !call.new_publications_only);
         let terms =
             definition("new", &attributes).and_then(|it| it.terms(&self.definitions()).ok());
-        let request = self.subscribe(call)?;
+        let mut stored = None;
+        if is_by_name_alone(&call) {
+            stored = subscriptions::find(&self.connection, &name).await?;
+        }
+        let request = self.subscribe(call, stored.as_ref().map(|it| it.topic.as_str()))?;
+        if !self.is_member() {
+            return self.connection.ask(request).await;
+        }
         let _home = Box::pin(self.subscription_home(name.clone(), attributes)).await?;
         let publications = Box::pin(subscriptions::catch_up(&self.homes())).await?;
         if let Some(terms) = terms.filter(|it| creates && !it.request_only)
@@ -167,7 +188,7 @@ impl Caller {
 
     /// As [`subscriptions::catch_up`].
     async fn catch_up(&self) -> Result<Option<CaughtUp>, Failure> {
-        if self.definitions().attributes.uniform_cluster().is_none() {
+        if !self.is_member() {
             return Ok(None);
         }
         Box::pin(subscriptions::catch_up(&self.homes()))

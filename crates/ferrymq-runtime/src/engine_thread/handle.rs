@@ -29,7 +29,7 @@ use crate::engine_thread::put_delay::PutDelay;
 use crate::home_view::{HomeView, LocalHomes};
 use crate::instances::Instances;
 use crate::memory::{Room, put_bytes};
-use crate::sessions::Sessions;
+use crate::sessions::{Sessions, is_among, with_changed_records};
 
 /// Requests that wait for the engine; beyond it callers wait (limit L3).
 pub(crate) const REQUESTS_MAX: usize = 4096;
@@ -363,15 +363,32 @@ impl QueueManagerHandle {
         }
     }
 
-    /// Gives the engine new definitions and waits until it has them.
+    /// Tells of each new version of [`Self::objects`].
+    pub fn watch_objects(&self) -> watch::Receiver<Arc<QueueManager>> {
+        self.shared.objects.clone()
+    }
+
+    /// Gives the engine new definitions and waits until it has them, and until the readers that new records refuse have ended.
     pub async fn set_objects(&self, objects: Arc<QueueManager>, index: u64) -> Result<(), Failure> {
-        let (new, done) = NewDefinitions::prepare(&self.objects(), objects, index).await;
+        let before = self.objects();
+        let concerned = with_changed_records(&before, &objects);
+        let (new, done) = NewDefinitions::prepare(&before, objects, index).await;
+        drop(before);
         self.shared
             .jobs
             .send(Job::Definitions(new))
             .map_err(|_| stopping())?;
         if let Some(obsolete) = done.await.map_err(|_| stopping())? {
             tokio::task::spawn_blocking(move || drop(obsolete));
+        }
+        let sessions = self.sessions().clone();
+        sessions.begin_round();
+        // The node's periodic check follows other changes, so that a long script does not wait for all sessions at each line.
+        if !concerned.is_empty() && sessions.count() > 0 {
+            let recheck = move || sessions.recheck(|user| is_among(user, &concerned));
+            tokio::task::spawn_blocking(recheck)
+                .await
+                .map_err(|_| stopping())?;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ferrymq_engine::{
-    CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Request,
+    CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Reply, Request,
     RequestId, Settlement, Source, request,
 };
 use ferrymq_runtime::answers::{CallTag, Kind};
@@ -13,6 +13,7 @@ use ferrymq_runtime::ids;
 use ferrymq_selector::Selector;
 use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 
+use super::claims::basis_of;
 use super::{Calls, Session};
 use crate::application::{ConsumeCall, SettleCall, Wait};
 
@@ -92,6 +93,7 @@ impl Session {
     pub(super) async fn consume(&self, call_id: u64, mut call: ConsumeCall) -> Result<(), Failure> {
         let unit = call.settles.then(ids::random_unit_of_work).transpose()?;
         call.get.wait = Wait::UntilCancelled;
+        let round = self.round();
         let (mut get, reading) = self.caller.get_request(call.get)?;
         let (handle, handle_stays) = match get.source.clone() {
             Source::Handle(handle) => {
@@ -101,7 +103,7 @@ impl Session {
                 (handle, true)
             }
             Source::Queue(queue) => {
-                let opened = self.open_for_consumer(queue, call.input, get.selector.take());
+                let opened = self.open_for_consumer(queue, call.input, get.selector.take(), round);
                 (opened.await?, false)
             }
             Source::UnderCursor(_) => return Err(ReasonCode::OPTIONS_ERROR.into()),
@@ -259,10 +261,15 @@ impl Session {
     ) -> Result<RequestId, Failure> {
         let connection = &self.caller.connection;
         let id = connection.request_ids(1);
+        let request = request.into();
+        let tag = CallTag {
+            basis: basis_of(&request),
+            ..CallTag::new(call_id, kind)
+        };
         let asking = Asking {
             id,
-            request: request.into(),
-            answer: AnswerTo::Session(self.answers.clone(), CallTag::new(call_id, kind)),
+            request,
+            answer: AnswerTo::Session(self.answers.clone(), tag),
             page: None,
         };
         connection.send(vec![asking], None)?;
@@ -374,6 +381,7 @@ impl Session {
         queue: QueueName,
         input: InputUse,
         selector: Option<Arc<Selector>>,
+        round: u64,
     ) -> Result<HandleId, Failure> {
         let open = request::Open {
             selector,
@@ -384,8 +392,15 @@ impl Session {
             },
             dynamic_name: None,
         };
-        let _hold = self.caller.pass_gate(&open.clone().into()).await?;
-        Ok(self.caller.connection.ask(open).await?.handle)
+        let request = open.clone().into();
+        let claim = self.claim_of(&request, round);
+        let _hold = self.caller.pass_gate(&request).await?;
+        let opened = self.caller.connection.ask(open).await?;
+        let handle = opened.handle;
+        if let Some(claim) = claim {
+            self.keep_claim(*claim, &Reply::Opened(opened));
+        }
+        Ok(handle)
     }
 
     fn close_silently(&self, calls: &mut Calls, call_id: u64, handle: HandleId) {

@@ -49,6 +49,7 @@ impl Backlog {
             tag: CallTag::new(0, Kind::Silent),
             lane,
             page: None,
+            claim: None,
             request: request::BackOut { id, cause: None }.into(),
         }));
     }

@@ -1,13 +1,16 @@
 //! Calls as requests to the engine.
 
-use ferrymq_engine::{BranchId, CloseOption, Failure, HandleId, Reply, Request, request};
+use ferrymq_engine::{BranchId, Failure, HandleId, Reply, Request, request};
 use ferrymq_objects::{Action, Attributes};
-use ferrymq_runtime::answers::{CallTag, CallUnit, Kind};
+use ferrymq_runtime::answers::{Basis, CallTag, CallUnit, Kind};
 use ferrymq_runtime::engine_thread::handle::unexpected;
 use ferrymq_runtime::ids;
 
 use super::Session;
+use super::claims::{Claim, Target, basis_of};
 use crate::application::Call;
+use crate::application::caller::to_subscribe;
+use crate::application::subscriptions::{is_by_name_alone, to_attach};
 
 /// A call that is ready for the engine.
 #[derive(Debug)]
@@ -17,6 +20,7 @@ pub(super) struct Asked {
     pub(super) request: Request,
     /// The messages that a [`Call::BrowsePage`] asks for.
     pub(super) page: Option<u32>,
+    pub(super) claim: Option<Box<Claim>>,
 }
 
 impl Session {
@@ -26,7 +30,7 @@ impl Session {
         call: Call,
         unit: Option<CallUnit>,
     ) -> Result<Asked, Failure> {
-        let caller = &self.caller;
+        let (caller, round) = (&self.caller, self.round());
         let page = match &call {
             Call::BrowsePage(_, messages) => Some(*messages),
             _ => None,
@@ -39,11 +43,9 @@ impl Session {
             Call::OpenTopic(name, options) => (Kind::Done, caller.open_topic(name, options)?),
             Call::Close(handle, option) => {
                 self.calls().exclusive.closed(handle);
-                // With another option the close of such a handle fails.
-                if matches!(option, CloseOption::None) {}
                 (Kind::Done, request::Close { handle, option }.into())
             }
-            Call::Subscribe(call) => (Kind::Done, caller.subscribe(call)?),
+            Call::Subscribe(call) => (Kind::Done, caller.subscribe(call, None)?),
             Call::RequestPublications(handle) => {
                 (Kind::Done, request::RequestPublications { handle }.into())
             }
@@ -123,13 +125,19 @@ impl Session {
             // `hand_over` has taken the calls that are no single request.
             _ => return Err(unexpected()),
         };
+        let basis = basis_of(&request);
+        if let Some(Basis::Handle(handle)) = basis {
+            self.check_handle(handle)?;
+        }
         let tag = CallTag {
             unit,
+            basis,
             ..CallTag::new(call_id, kind)
         };
         Ok(Asked {
             tag,
             lane: self.parked.lane(),
+            claim: self.claim_of(&request, round),
             request,
             page,
         })
@@ -143,10 +151,8 @@ impl Session {
             | Call::AttachSubscription(_)
             | Call::FindSubscription(_)
             | Call::Unsubscribe(_) => true,
-            Call::Subscribe(_) | Call::RequestPublications(_) => {
-                let objects = self.caller.definitions();
-                objects.attributes.uniform_cluster().is_some()
-            }
+            Call::Subscribe(call) => is_by_name_alone(call) || self.caller.is_member(),
+            Call::RequestPublications(_) => self.caller.is_member(),
             Call::Close(handle, _) => self.calls().with_destination.contains(handle),
             _ => false,
         }
@@ -154,7 +160,11 @@ impl Session {
 
     /// Performs a call that takes several requests. Later calls wait for it.
     pub(super) async fn perform(&self, call: Call) -> Result<Reply, Failure> {
-        let caller = &self.caller;
+        let (caller, round) = (&self.caller, self.round());
+        let topic_claim = |wanted| Claim::new(Target::Topic(String::new()), wanted, round);
+        if let Call::Set(handle, _) | Call::RequestPublications(handle) = &call {
+            self.check_handle(*handle)?;
+        }
         match call {
             Call::Set(handle, attributes) => self.set(handle, attributes).await?,
             Call::CreateQueue {
@@ -163,12 +173,15 @@ impl Session {
                 wanted,
             } => caller.create_queue(name, model, wanted).await?,
             Call::Subscribe(call) => {
-                let reply = caller.subscribe_in_cluster(call).await?;
+                let claim = topic_claim(to_subscribe(&call));
+                let reply = caller.subscribe_in_steps(call).await?;
                 if let Reply::Subscribed(new) = &reply
                     && new.queue.is_none()
+                    && caller.is_member()
                 {
                     self.calls().with_destination.insert(new.handle);
                 }
+                self.keep_claim(claim, &reply);
                 return Ok(reply);
             }
             Call::RequestPublications(handle) => {
@@ -178,11 +191,15 @@ impl Session {
             Call::Close(handle, option) => {
                 let warning = caller.close_with_destination(handle, option).await?;
                 self.calls().with_destination.remove(&handle);
+                self.calls().claims.remove(&Basis::Handle(handle));
                 return Ok(Reply::Closed(warning));
             }
             Call::AttachSubscription(wanted) => {
+                let claim = topic_claim(to_attach(&wanted).to_vec());
                 let subscribed = caller.attach_subscription(*wanted).await?;
-                return Ok(Reply::Subscribed(Box::new(subscribed)));
+                let reply = Reply::Subscribed(Box::new(subscribed));
+                self.keep_claim(claim, &reply);
+                return Ok(reply);
             }
             Call::FindSubscription(name) => {
                 let found = Box::new(caller.find_subscription(&name).await?);

@@ -126,8 +126,11 @@ impl Drop for AnswerSource {
 
 impl Session {
     /// What the application is told of a reply, and whether its call is over.
-    fn answer_to(&self, tag: CallTag, reply: Result<Reply, Failure>) -> (Option<Answer>, bool) {
+    fn answer_to(&self, tag: CallTag, mut reply: Result<Reply, Failure>) -> (Option<Answer>, bool) {
         let (caller, call_id) = (&self.caller, tag.call_id);
+        if let Some(basis) = tag.basis {
+            self.follow_reply(basis, &mut reply);
+        }
         let reply = reply.map_err(|why| self.failed(tag, why));
         if matches!(tag.kind, Kind::Open { .. }) {
             self.calls()
@@ -227,7 +230,7 @@ impl Session {
     }
 }
 
-fn is_nothing(reply: &Result<Reply, Failure>) -> bool {
+pub(super) fn is_nothing(reply: &Result<Reply, Failure>) -> bool {
     match reply {
         Ok(reply) => matches!(reply, Reply::NothingSelected { .. }),
         Err(why) => why.reason == ReasonCode::NO_MSG_AVAILABLE,
