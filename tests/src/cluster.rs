@@ -170,7 +170,8 @@ impl Nodes {
         nodes
     }
 
-    /// Three nodes as `ferrymq init` writes them with these options, not yet started. So that no test waits for a redelivery,
+    /// Three nodes as `ferrymq init` writes them with these options, open unless they say `--closed`, and not yet started.
+    /// So that no test waits for a redelivery,
     /// a threshold on `ORDERS` replaces the policy.
     ///
     /// # Panics
@@ -184,6 +185,7 @@ impl Nodes {
         let hosts = format!("--hosts={0},{0},{0}", address());
         let mut init = Command::new(binary());
         init.args(["init", &hosts, &format!("--port={first}")]);
+        init.args((!options.contains(&"--closed")).then_some("--open"));
         let written = init.args(options).arg(this.directory.path()).output();
         check(&written.expect("run init"), 0);
         let threshold = "DEFINE QLOCAL(ORDERS.BACKOUT) REPLACE\nALTER QLOCAL(ORDERS) BOTHRESH(3) BOQNAME(ORDERS.BACKOUT)\n*";

@@ -24,10 +24,7 @@ def node(own_node):
         config.write('\n[auth.jwt]\nissuer = "idp"\naudience = "mq"\n')
         config.write('keys = ["idp.pem"]\ngroups_claim = "groups"\n')
     own_node.restart()
-    own_node.mqsc(
-        "DEFINE AUTHINFO(USERS) AUTHTYPE(IDPWOS) CHCKCLNT(REQUIRED) ADOPTCTX(YES) FAILDLAY(0)",
-        "ALTER QMGR CONNAUTH(USERS)",
-    )
+    own_node.mqsc("ALTER AUTHINFO(USERS) AUTHTYPE(IDPWOS) CHCKCLNT(REQUIRED) FAILDLAY(0)")
     return own_node
 
 

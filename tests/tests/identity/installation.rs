@@ -27,13 +27,13 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Runs `ferrymq init DIR ...` with local addresses for `count` nodes.
+    /// Runs `ferrymq init DIR --open ...` with local addresses for `count` nodes.
     pub(super) fn create(command: &str, count: usize) -> Self {
         let home = Home::new();
         let addresses: Vec<_> = (0..count).map(|_| private_address()).collect();
         let hosts = vec![addresses[0].ip().to_string(); count].join(",");
         let line = format!(
-            "{command} --hosts={hosts} --port={} -ojson",
+            "{command} --open --hosts={hosts} --port={} -ojson",
             addresses[0].port()
         );
         let words: Vec<_> = line.split_whitespace().skip(1).collect();

@@ -30,6 +30,12 @@ pub(crate) struct InitArgs {
     /// DNS name or IP address of each node, separated by commas [default: 127.0.0.1 for all]
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) hosts: Vec<String>,
+    /// Let applications use only ORDERS and reply queues until you grant more, as with `ferrymq team add` [default with --hosts]
+    #[arg(long, conflicts_with = "open")]
+    pub(crate) closed: bool,
+    /// Let every application use every ordinary queue and topic [default without --hosts]
+    #[arg(long)]
+    pub(crate) open: bool,
     /// Client port of the first node. All other ports shift with it; 0 picks free ports [default: 1414]
     #[arg(long, value_name = "PORT")]
     pub(crate) port: Option<u16>,

@@ -10,8 +10,8 @@ use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::export_portable;
 use ferrymq_operations::Operations as _;
 use ferrymq_scripts::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, lost_access,
-    propose, read_script, refused_publications, risks,
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, common_grants, findings,
+    lost_access, propose, read_script, refused_publications, risks,
 };
 use serde::Serialize;
 
@@ -194,6 +194,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
     let mut warnings = risks(checked.queue_manager());
     warnings.extend(lost_access(checked.queue_manager(), &others));
     warnings.extend(refused_publications(checked.queue_manager(), hears_others));
+    let common_grants = common_grants(checked.queue_manager());
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {
@@ -201,6 +202,9 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         output.lines(found.iter().map(ToString::to_string))?;
         for warning in &warnings {
             output.remark(&format!("warning: {warning}"));
+        }
+        for grant in &common_grants {
+            output.remark(&format!("open to all applications: {grant}"));
         }
         if !failed && found.is_empty() && warnings.is_empty() {
             output.remark("no problems found in the definitions");
@@ -215,7 +219,9 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
             let attribute = finding.attribute.as_deref().map(str::trim_start);
             document! { subject: &finding.subject, attribute, what, why: &finding.why }
         });
-        output.document(&document! { refused, findings: Vec::from_iter(findings), warnings })?;
+        output.document(
+            &document! { refused, findings: Vec::from_iter(findings), warnings, common_grants },
+        )?;
     }
     if failed {
         Err(Failure::SomeCommandsFailed)

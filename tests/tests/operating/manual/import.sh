@@ -1,6 +1,6 @@
-# An import from IBM MQ into a cluster from `ferrymq init`.
+# An import from IBM MQ into an open cluster from `ferrymq init`.
 
-create_cluster 2
+create_cluster 2 --open
 serve_cluster 2
 for n in 1 2; do eventually "grep FMQ9100I $n.log"; done
 app() { ferrymq "$@" --channel APP.SVRCONN --cert cluster/certs/app.crt --key cluster/certs/app.key; }

@@ -1,6 +1,6 @@
 # What the application of `ferrymq init` can read as its cluster changes shape.
 
-create_cluster 3
+create_cluster 3 --open
 sed -i "s/CN=QM[0-9],OU=Nodes/OU=Nodes/" cluster/node?/objects.mqsc
 serve_cluster 3
 eventually '[ "$(cat ?.log | grep -c FMQ9043I)" = 3 ]'
@@ -32,7 +32,7 @@ wait
 rm -r cluster ?.log
 
 # A cluster that becomes uniform keeps its messages, and its exported CCDT reaches them through any member.
-create_cluster 3
+create_cluster 3 --open
 serve_cluster 3
 for n in 1 2 3; do eventually "grep FMQ9100I $n.log && grep /console/ $n.log"; done
 ferrymq put ORDERS before -m QM2
@@ -51,7 +51,7 @@ wait
 rm -r cluster ?.log
 
 # A cluster that is created uniform exports the CCDT that `init` wrote.
-create_cluster 3 --uniform
+create_cluster 3 --open --uniform
 serve_cluster 3
 for n in 1 2 3; do eventually "grep FMQ9100I $n.log"; done
 eventually 'ferrymq ccdt export >exported.json && [ $(grep -c SVRCONN exported.json) = 9 ]'

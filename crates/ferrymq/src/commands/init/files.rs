@@ -4,8 +4,8 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::ADMIN_CHANNEL;
 use super::topology::{Listener, Node};
+use super::{ADMIN_CHANNEL, Start};
 
 pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
     let peer = |node: &Node| {
@@ -44,15 +44,25 @@ fn replication(replicas: &[&Node]) -> String {
     )
 }
 
-/// Closes a transmission queue that the profile `QM?` of `objects.mqsc` does not cover.
-fn transmission_queue_records(name: &str) -> String {
-    if matches!(name.as_bytes(), [b'Q', b'M', b'0'..=b'9']) {
-        return String::new();
+/// The records for the route to another queue manager.
+fn route_records(name: &str, start: Start) -> String {
+    // The profile `QM?` closes the transmission queues with the default names.
+    let is_covered = matches!(name.as_bytes(), [b'Q', b'M', b'0'..=b'9']);
+    let record = |profile: &str, kind, authority| {
+        format!(
+            "SET AUTHREC PROFILE({profile}) OBJTYPE({kind}) GROUP('Applications') AUTHADD({authority})\n"
+        )
+    };
+    match start {
+        Start::Closed => {
+            record(name, "RQMNAME", "PUT") + &record(&format!("ORDERS.{name}"), "QUEUE", "PUT,INQ")
+        }
+        Start::Open if is_covered => String::new(),
+        Start::Open => record(name, "QUEUE", "INQ"),
     }
-    format!("SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(INQ)\n")
 }
 
-pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
+pub(super) fn definitions(node: &Node, all: &[Node], start: Start) -> String {
     let connection_names = |nodes: Vec<&Node>| {
         let names: Vec<_> = nodes.into_iter().map(Node::connection_name).collect();
         names.join(",")
@@ -64,7 +74,7 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
             other = other.queue_manager,
             conname = connection_names(other.replicas(all)),
             subject = other.peer_pattern(),
-        ) + &transmission_queue_records(&other.queue_manager)
+        ) + &route_records(&other.queue_manager, start)
     };
     let others = all
         .iter()
@@ -96,8 +106,13 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
         Some(_) => "",
         None => "ALTER QLOCAL(ORDERS) ORDERKEY('JMSXGroupID')\n",
     };
+    let grants = match start {
+        Start::Open => include_str!("open.mqsc"),
+        Start::Closed => include_str!("closed.mqsc"),
+    };
     format!(
         include_str!("objects.mqsc"),
+        grants = grants,
         qmgr = node.queue_manager,
         amqp_port = node.port(Listener::Amqp),
         policy = ferrymq_scripts::DEFAULT_POLICY,

@@ -22,6 +22,15 @@ use topology::{Listener, Node};
 /// The server-connection channel that admits administrators.
 pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
 
+/// What the applications of a new cluster may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Start {
+    /// Every ordinary queue and topic.
+    Open,
+    /// The example queue, reply queues and the routes within the cluster.
+    Closed,
+}
+
 pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
     let named = names::check(&args.qmgrs, args.uniform.is_none())
         .map_err(|text| Failure::Usage(format!("--qmgrs: {text}")))?;
@@ -31,7 +40,13 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     let nodes = topology::with_names(nodes, &args.qmgrs)?;
     let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
     let directory = &args.directory;
-    create(directory, &nodes, "")?;
+    let is_closed = args.closed || !(args.open || args.hosts.is_empty());
+    let start = if is_closed {
+        Start::Closed
+    } else {
+        Start::Open
+    };
+    create(directory, &nodes, start, "")?;
     let output = &mut invocation.output;
     let copies = nodes[0].replicas(&nodes).len();
     if !output.is_text() {
@@ -45,6 +60,7 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
         return output.document(&json!({
             "nodes": nodes.iter().map(node).collect::<Vec<_>>(),
             "replicas": copies,
+            "closed": is_closed,
             "ccdt": directory.join("ccdt.json"),
             "admin_env": directory.join("admin.env"),
             "app_env": directory.join("app.env"),
@@ -70,6 +86,9 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
         "  . {} && ferrymq put ORDERS hello && ferrymq get ORDERS",
         file("app.env")
     ))?;
+    if is_closed {
+        output.line("Applications can use only ORDERS and reply queues. Give a team its own queues and topics with `ferrymq team add NAME`.")?;
+    }
     output.line(&format!(
         "Keep {} safe: it signs certificates, and no node needs it.",
         file("certs/ca.key")
@@ -81,7 +100,12 @@ pub(super) fn configuration_path(directory: &Path, number: usize) -> PathBuf {
 }
 
 /// Writes a cluster into `directory`, which must be empty or absent. `extra` is added to each node's `[storage]`.
-pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<(), Failure> {
+pub(super) fn create(
+    directory: &Path,
+    nodes: &[Node],
+    start: Start,
+    extra: &str,
+) -> Result<(), Failure> {
     let failed =
         |error| Failure::Usage(format!("cannot write to {}: {error}", directory.display()));
     match fs::read_dir(directory).map(|mut entries| entries.next()) {
@@ -145,7 +169,7 @@ pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<()
         )?;
         write(
             &format!("{name}/objects.mqsc"),
-            &files::definitions(node, nodes),
+            &files::definitions(node, nodes, start),
         )?;
     }
     write("ccdt.json", &files::ccdt(nodes))?;

@@ -208,7 +208,6 @@ class Connecting {
         Site.harness("expect", "FMQ9302E");
         Path password = Files.writeString(Site.DIRECTORY.resolve("shop.pw"), "only for this test");
         Site.ferrymq("auth", "user", "add", "shop", "--group", "Applications", "--new-password-file", password.toString());
-        Site.ferrymq("mqsc", "QM3", "-e", "DEFINE AUTHINFO(USERS) AUTHTYPE(IDPWOS) CHCKCLNT(OPTIONAL) ADOPTCTX(YES)", "-e", "ALTER QMGR CONNAUTH(USERS)");
         ConnectionFactory factory = Site.factory(Site.CCDT, "QM3");
         try (Connection connection = factory.createConnection("shop", Files.readString(password))) {
             connection.start();
