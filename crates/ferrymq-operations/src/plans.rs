@@ -35,7 +35,7 @@ impl PlanReport {
 }
 
 /// MQSC commands for [`Operations::run_plan`](crate::Operations::run_plan).
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Plan {
     /// Empty for the node's only queue manager.
     pub queue_manager: String,

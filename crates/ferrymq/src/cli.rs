@@ -10,6 +10,7 @@ pub(crate) mod qmgr;
 pub(crate) mod queue;
 mod replica;
 mod setup;
+pub(crate) mod team;
 mod topics;
 pub(crate) mod xa;
 
@@ -221,6 +222,9 @@ pub(crate) enum Command {
     /// Manage users and roles, and explain access decisions
     #[command(subcommand)]
     Auth(AuthCommand),
+    /// Separate the teams that share a cluster
+    #[command(subcommand)]
+    Team(team::TeamCommand),
     /// Show cluster health, manage members and leadership, and balance or drain nodes
     #[command(subcommand)]
     Cluster(ClusterCommand),

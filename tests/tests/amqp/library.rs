@@ -59,6 +59,11 @@ async fn the_java_library_moves_between_the_members_of_a_uniform_cluster() {
     run("uniform", &["--uniform"]).await;
 }
 
+#[tokio::test]
+async fn jms_teams_exchange_replies_after_one_grant_and_notice_a_revocation_at_once() {
+    run("teams", &["--closed"]).await;
+}
+
 /// `FERRYMQ_XA_KILLS=200` repeats the steps up to that many kills.
 #[tokio::test]
 async fn xa_keeps_rows_and_messages_in_agreement_through_a_kill_at_every_step() {

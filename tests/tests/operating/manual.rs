@@ -100,6 +100,16 @@ fn regression_the_import_guide_closes_imported_queues_and_keeps_replies_working(
 }
 
 #[test]
+fn teams_are_separate_on_linked_queue_managers() {
+    run_scenario("teams", &[]);
+}
+
+#[test]
+fn teams_are_separate_in_a_uniform_cluster() {
+    run_scenario("uniform_teams", &[]);
+}
+
+#[test]
 fn applications_read_only_their_queues_in_every_topology() {
     run_scenario("topologies", &[]);
 }

@@ -35,6 +35,7 @@ mod serve;
 mod status;
 mod store;
 mod sugar;
+mod team;
 mod topics;
 
 mod xa;
@@ -181,6 +182,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Channel(command) => channel::run(invocation, command).await,
         Command::Config(command) => config::run(invocation, command).await,
         Command::Auth(command) => auth::run(invocation, command).await,
+        Command::Team(command) => Box::pin(team::run(invocation, command)).await,
         Command::Cluster(command) => Box::pin(cluster::run(invocation, command)).await,
         Command::Qmgr(command) => Box::pin(qmgr::run(invocation, command)).await,
         Command::Replica(command) => Box::pin(replica::run(invocation, command)).await,

@@ -11,6 +11,7 @@ final class Suites {
             "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,EmptyCommits,ServerSessions,Starter,Javax,DroppedIds",
             "javax", "Commits,Failures,ServerSessions",
             "uniform", "Uniform,Repeats",
+            "teams", "Teams",
             "transfers", "Transfers",
             "servers", "WildFly,Bridging");
 
