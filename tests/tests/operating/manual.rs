@@ -100,6 +100,11 @@ fn regression_the_import_guide_closes_imported_queues_and_keeps_replies_working(
 }
 
 #[test]
+fn regression_an_import_into_a_closed_cluster_needs_no_record_and_opens_nothing() {
+    run_scenario("import_closed", &[]);
+}
+
+#[test]
 fn teams_are_separate_on_linked_queue_managers() {
     run_scenario("teams", &[]);
 }

@@ -28,7 +28,7 @@ use execution::Execution;
 
 const UNFINISHED: &str = "the file may be partly imported; check which commands have run, and run the rest, including any MOVE and START";
 
-const INHERITED: &str = "nothing is imported, because users would have more access than the script gives them. Accept that with --keep-grants, or revoke it, also in objects.mqsc. First give the queues, topics, routes and reply queues in use their own records, as in docs/reference/authority.md#remove-the-broad-grants-of-init; otherwise calls are refused and channels dead-letter messages (2035)";
+const INHERITED: &str = "nothing is imported, because users would have more access than the script gives them. Import into a cluster from `ferrymq init --closed`, accept that with --keep-grants, or revoke it, also in objects.mqsc. First give the queues, topics, routes and reply queues in use their own records, as in docs/reference/authority.md#remove-the-broad-grants-of-init; otherwise calls are refused and channels dead-letter messages (2035)";
 
 const FAILING_RESTRICTION: &str = "nothing is imported while a command that keeps messages from readers fails; correct or remove it";
 
