@@ -11,7 +11,7 @@ use ferrymq_types::{
 };
 
 use crate::field::Field;
-use crate::properties::{properties_from_row, properties_to_row};
+use crate::properties::{properties_from_row, properties_to_stored};
 use crate::storage::{FormatError, StoredRow, value};
 use crate::storage_v1 as pb;
 
@@ -44,8 +44,15 @@ pub(crate) fn put_row(row: &MessageRow, out: &mut Vec<u8>) {
     put_bytes(2, &row.header, out);
     put_number(3, row.body.get(), out);
     put_number(4, u64::from(row.body_length), out);
-    for property in properties_to_row(&d.properties) {
+    for property in properties_to_stored(&d.properties) {
         put_message(5, &property, out);
+    }
+    // Every message has one, its putter, so these are written without a copy.
+    for (key, value) in d.properties.iter_internal() {
+        put_nested(5, out, |out| {
+            put_bytes(1, key.name().as_bytes(), out);
+            put_nested(3, out, |out| out.extend_from_slice(value));
+        });
     }
     if let Some(failure) = &d.failure {
         put_message(6, &Field::<pb::FailureRecord>::store(failure), out);

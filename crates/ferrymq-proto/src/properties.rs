@@ -76,21 +76,7 @@ conversions!(
     |name, value| storage_v1::StoredProperty { name, value }
 );
 
-/// The properties of a message's row, the internal ones last.
-pub(crate) fn properties_to_row(properties: &Properties) -> Vec<storage_v1::StoredProperty> {
-    let mut stored = properties_to_stored(properties);
-    stored.extend(
-        properties
-            .iter_internal()
-            .map(|(key, value)| storage_v1::StoredProperty {
-                name: key.name().to_owned(),
-                value: Some(storage_v1::stored_property::Value::Bytes(value.clone())),
-            }),
-    );
-    stored
-}
-
-/// The reverse of [`properties_to_row`].
+/// The properties of a message's row, which has the internal ones last.
 pub(crate) fn properties_from_row(
     mut stored: Vec<storage_v1::StoredProperty>,
 ) -> Result<Properties, ReasonCode> {
@@ -118,14 +104,18 @@ pub fn properties_frame_bytes(message: &v1::Message) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+    use ferrymq_types::{BodyId, MessageDescriptor, MessageRow};
+
     use super::*;
+    use crate::storage::StoredRow as _;
 
     #[test]
     fn inv_c6_properties_survive_the_wire_and_the_store() {
         let values = [
             PropertyValue::Null,
             PropertyValue::Boolean(false),
-            PropertyValue::Bytes(bytes::Bytes::from_static(b"\0\xff")),
+            PropertyValue::Bytes(Bytes::from_static(b"\0\xff")),
             PropertyValue::Int8(i8::MIN),
             PropertyValue::Int16(i16::MIN),
             PropertyValue::Int32(i32::MIN),
@@ -176,7 +166,16 @@ mod tests {
             moving.set_internal(InternalProperty::Destination, "a-b".into());
             moving.set_internal(InternalProperty::Delivery, "state".into());
             assert_eq!(properties_from_wire(properties_to_wire(&moving)), Ok(own));
-            assert_eq!(properties_from_row(properties_to_row(&moving)), Ok(moving));
+            let row = MessageRow {
+                descriptor: MessageDescriptor {
+                    properties: moving,
+                    ..MessageDescriptor::default()
+                },
+                header: Bytes::new(),
+                body: BodyId::new(1),
+                body_length: 0,
+            };
+            assert_eq!(MessageRow::from_stored(&row.to_stored()).unwrap(), row);
         }
     }
 }
