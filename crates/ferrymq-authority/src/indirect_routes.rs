@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use ferrymq_objects::{
-    Authority, AuthorityObject, Enabled, KeptObject, Queue, QueueManager, SubscriptionTerms,
-    Target, TargetType, TopicPattern, TopicTree,
+    Authority, AuthorityObject, KeptObject, Queue, QueueManager, SubscriptionTerms, Target,
+    TargetType, TopicPattern, TopicTree,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
@@ -59,9 +59,13 @@ impl IndirectRoutes {
         (self.own, self.by_target) = (own, OnceLock::new());
     }
 
-    /// Replaces those of the other queue managers.
-    pub fn set_others(&mut self, others: Vec<Arc<QueueManager>>) {
-        (self.others, self.by_target) = (others, OnceLock::new());
+    /// Replaces those of the other queue managers. Returns whether any has changed.
+    pub fn set_others(&mut self, others: Vec<Arc<QueueManager>>) -> bool {
+        let has_changed = !(others.iter().map(Arc::as_ptr)).eq(self.others.iter().map(Arc::as_ptr));
+        if has_changed {
+            (self.others, self.by_target) = (others, OnceLock::new());
+        }
+        has_changed
     }
 
     /// The definitions of the other queue manager of this cluster that a name means.
@@ -181,10 +185,9 @@ fn is_cluster_route(route: &Route, own: &QueueManager, queue: &QueueName) -> boo
         && (clusters.members.iter()).any(|it| it.queue_manager == *owner)
 }
 
-/// Where an alias or a remote queue leads, if it takes puts.
+/// Where an alias or a remote queue leads. `PUT(DISABLED)` does not count: it would refuse the messages in transit.
 fn target_of<'a>(owner: &QueueManager, queue: &'a Queue) -> Option<Addressed<'a>> {
     match queue {
-        _ if queue.base().put == Enabled::No => None,
         Queue::Alias(alias) if alias.target_type != TargetType::Topic => {
             let target = alias.target.as_ref()?;
             // An alias of an alias refuses puts.
@@ -210,6 +213,5 @@ fn topics_of(tree: &TopicTree, terms: &SubscriptionTerms) -> Vec<ObjectName> {
     };
     let below = (tree.topics()).filter(|it| pattern.as_ref().is_some_and(|p| is_below(it, p)));
     let topics = below.chain([terms.topic.as_str()]);
-    let enabled = topics.filter(|it| tree.attributes(it).publish == Enabled::Yes);
-    enabled.flat_map(|it| topic_objects(tree, it)).collect()
+    topics.flat_map(|it| topic_objects(tree, it)).collect()
 }

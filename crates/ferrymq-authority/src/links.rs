@@ -10,7 +10,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
-use crate::rights::{Grant, ObjectName, User, allowed_by, grants, words};
+use crate::rights::{Grant, ObjectName, User, allowed_by, deciding, entities, records_of, words};
 
 /// Links in a row. Beyond them a pattern grants nothing.
 const DEPTH_MAX: usize = 16;
@@ -121,7 +121,8 @@ fn all_match(records: &[Grant<'_>], name: &str) -> bool {
 /// One question about a user's authorities, with the linked names that it leads to.
 pub(crate) struct Evaluation<'a> {
     objects: &'a QueueManager,
-    user: &'a User,
+    /// All records of the user and its groups.
+    records: Vec<Grant<'a>>,
     /// The names that are being evaluated. A link back to one of them restricts nothing further.
     path: Vec<ObjectName>,
     /// The answers for linked names. `None` restricts nothing.
@@ -131,10 +132,10 @@ pub(crate) struct Evaluation<'a> {
 }
 
 impl<'a> Evaluation<'a> {
-    pub(crate) const fn new(objects: &'a QueueManager, user: &'a User) -> Self {
+    pub(crate) fn new(objects: &'a QueueManager, user: &User) -> Self {
         Self {
             objects,
-            user,
+            records: records_of(objects, entities(user)),
             path: Vec::new(),
             known: BTreeMap::new(),
             reasons: BTreeSet::new(),
@@ -147,7 +148,7 @@ impl<'a> Evaluation<'a> {
         name: &ObjectName,
         closed: &[&QueueName],
     ) -> BTreeSet<Authority> {
-        let all = grants(self.objects, self.user, name.0, &name.1);
+        let all = deciding(self.objects, &self.records, name.0, &name.1);
         let links = if all.iter().any(|it| it.profile.is_generic()) {
             Links::of(self.objects, name)
         } else {
@@ -186,11 +187,15 @@ impl<'a> Evaluation<'a> {
                     // Its records decide only about puts.
                     there.extend(allowed.iter().filter(|it| **it != Authority::Put));
                 }
-                self.note(records, &(&allowed - &there), || {
-                    let (kind, name) = (link.0.type_word(), &link.1);
-                    format!("it is linked to {kind} '{name}', where the user lacks that")
-                });
-                allowed = &allowed & &there;
+                self.note(
+                    records,
+                    &allowed.difference(&there).copied().collect(),
+                    || {
+                        let (kind, name) = (link.0.type_word(), &link.1);
+                        format!("it is linked to {kind} '{name}', where the user lacks that")
+                    },
+                );
+                allowed.retain(|it| there.contains(it));
             }
         }
         allowed
@@ -205,7 +210,7 @@ impl<'a> Evaluation<'a> {
         }
         // A remote queue is the usual route to a queue manager that applications may not name. So only a record for that one closes it.
         let is_open = name.0 == AuthorityObject::RemoteQueueManager
-            && (grants(self.objects, self.user, name.0, &name.1).iter())
+            && (deciding(self.objects, &self.records, name.0, &name.1).iter())
                 .all(|it| is_everything(it.profile));
         let found = if is_open {
             None

@@ -3,7 +3,7 @@
 //! Source: IBM MQ, "How authorizations work", "Authorizations for MQI calls", "Using OAM generic profiles".
 
 use core::fmt;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
     Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager,
@@ -98,7 +98,8 @@ pub fn grants<'a>(
     object: AuthorityObject,
     name: &str,
 ) -> Vec<Grant<'a>> {
-    grants_of(queue_manager, entities(user), object, name)
+    let records = records_of(queue_manager, entities(user));
+    deciding(queue_manager, &records, object, name)
 }
 
 /// The profiles that decide for one user or group, and what they list together. [`rights`] may allow less on a linked queue.
@@ -109,16 +110,39 @@ pub fn entity_rights<'a>(
     object: AuthorityObject,
     name: &str,
 ) -> (Vec<&'a AuthorityProfile>, BTreeSet<Authority>) {
-    let records = grants_of(queue_manager, [entity.clone()].into_iter(), object, name);
+    let records = records_of(queue_manager, [entity.clone()].into_iter());
+    let records = deciding(queue_manager, &records, object, name);
     let allowed = records.iter().map(|it| it.authorities.clone());
     let allowed = allowed.reduce(|one, other| &one & &other);
     let profiles = records.iter().map(|it| it.profile).collect();
     (profiles, allowed.unwrap_or_default())
 }
 
-fn grants_of<'a>(
-    queue_manager: &'a QueueManager,
+/// All records of these users and groups, in their order.
+pub(crate) fn records_of(
+    queue_manager: &QueueManager,
     entities: impl Iterator<Item = Entity>,
+) -> Vec<Grant<'_>> {
+    let places: BTreeMap<_, _> = entities.zip(0_usize..).collect();
+    let mut found = Vec::new();
+    for (profile, records) in &queue_manager.authorities {
+        let own = records
+            .iter()
+            .filter(|(entity, _)| places.contains_key(entity));
+        found.extend(own.map(|(entity, authorities)| Grant {
+            entity,
+            profile,
+            authorities,
+        }));
+    }
+    found.sort_by_key(|it| places.get(it.entity));
+    found
+}
+
+/// Those of [`records_of`] that count for an object.
+pub(crate) fn deciding<'a>(
+    queue_manager: &QueueManager,
+    records: &[Grant<'a>],
     object: AuthorityObject,
     name: &str,
 ) -> Vec<Grant<'a>> {
@@ -126,24 +150,13 @@ fn grants_of<'a>(
     let forms = is_queue
         .then(|| QueueForms::of(queue_manager, name))
         .flatten();
-    let covering: Vec<_> = queue_manager
-        .authorities
-        .iter()
-        .filter(|(profile, _)| {
-            profile.object() == object && (forms.is_some() || covers(profile, name))
-        })
-        .collect();
-    entities
-        .flat_map(|entity| {
-            let records = covering.iter().filter_map(|(profile, records)| {
-                let (entity, authorities) = records.get_key_value(&entity)?;
-                Some(Grant {
-                    entity,
-                    profile,
-                    authorities,
-                })
-            });
-            let records = Vec::from_iter(records);
+    let is_covering = |it: &Grant<'_>| {
+        it.profile.object() == object && (forms.is_some() || covers(it.profile, name))
+    };
+    records
+        .chunk_by(|a, b| a.entity == b.entity)
+        .flat_map(|own| {
+            let records = Vec::from_iter(own.iter().copied().filter(is_covering));
             if let Some(forms) = &forms {
                 return forms.deciding(&records);
             }
@@ -155,7 +168,7 @@ fn grants_of<'a>(
 }
 
 /// The user and its groups.
-fn entities(user: &User) -> impl Iterator<Item = Entity> {
+pub(crate) fn entities(user: &User) -> impl Iterator<Item = Entity> {
     let groups = user.groups.iter().map(String::as_str);
     let groups = groups.filter(|g| *g != EVERYBODY).chain([EVERYBODY]);
     let groups = groups.map(|g| Entity::Group(g.to_owned()));

@@ -125,9 +125,10 @@ impl Asker {
     }
 
     /// The user as its messages record it.
-    pub fn putter(&self, objects: &Arc<QueueManager>) -> Putter {
-        self.putter
-            .get(objects, || Putter::new(objects, &self.user))
+    pub fn putter(&self, handle: &QueueManagerHandle) -> Putter {
+        let authorities = handle.authorities();
+        let make = || authorities.putter(&handle.objects(), &self.user);
+        self.putter.get(authorities.members_index(), make)
     }
 
     pub fn has_role(&self) -> bool {

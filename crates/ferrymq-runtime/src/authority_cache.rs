@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use ferrymq_authority::{
-    Addressed, Arrival, ObjectName, Refusal, User, is_own_queue_name, topic_objects,
+    Addressed, Arrival, ObjectName, Putter, Refusal, User, is_own_queue_name, topic_objects,
 };
 use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::{Authority, AuthorityObject, QueueManager, TopicTree};
@@ -72,6 +72,18 @@ impl Authorities {
     /// Changes whenever [`Self::arrivals`] may.
     pub fn members_index(&self) -> u64 {
         self.definitions.get().map_or(0, |it| it.borrow().index)
+    }
+
+    /// A user as its messages record it, with the groups that count on any queue manager of the cluster.
+    pub fn putter(&self, objects: &QueueManager, user: &User) -> Putter {
+        let applied = self.definitions.get().map(|it| it.borrow().clone());
+        let others = applied
+            .iter()
+            .flat_map(|it| it.definitions.queue_managers.values());
+        Putter::new(
+            Vec::from_iter(others.map(|it| &**it).chain([objects])),
+            user,
+        )
     }
 
     /// Where a put arrives on other members of the uniform cluster.

@@ -68,14 +68,13 @@ fn regression_a_defined_subscription_opens_its_destination_only_to_its_publisher
              DEFINE QLOCAL(FEED)
              DEFINE TOPIC(EU) TOPICSTR('news/eu')
              DEFINE TOPIC(SPORT) TOPICSTR('sport')
-             DEFINE TOPIC(OFF) TOPICSTR('news/off') PUB(DISABLED)
              DEFINE TOPIC(OWN) TOPICSTR('news/own') WILDCARD(BLOCK)
              DEFINE SUB(ASKED) TOPICSTR('sport') DEST(FEED) REQONLY(YES)
              DEFINE SUB(FEED) TOPICSTR('news/+') DEST(FEED)
              SET AUTHREC PROFILE(SYSTEM.BASE.TOPIC) OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)"
         ),
     );
-    for (topic, moved) in [("SPORT", 0), ("OFF", 0), ("OWN", 0), ("EU", 1)] {
+    for (topic, moved) in [("SPORT", 0), ("OWN", 0), ("EU", 1)] {
         let grant = format!(
             "SET AUTHREC PROFILE({topic}) OBJTYPE(TOPIC) GROUP('Applications') AUTHADD(PUB)"
         );

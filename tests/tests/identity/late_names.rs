@@ -3,6 +3,7 @@
 
 use ferrymq_tests::command_line::{assert_has, text};
 use ferrymq_tests::traffic::{described, put_to, subscribe_to};
+use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode, Timestamp};
 
 use super::installation::Installation;
 
@@ -573,4 +574,61 @@ async fn a_durable_subscription_gets_no_copies_while_its_owner_lacks_sub() {
     ours.admin("pub news after --persistent");
     let got = ours.app("sub news --durable mine --count 2 --wait 60s");
     assert_eq!(got, ["before", "after"].concat());
+    let logged = ours.admin("log account -m QM1");
+    assert_eq!(
+        logged.matches("whose owner lacks SUB").count(),
+        2,
+        "{logged}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_header_in_the_name_of_the_receiver_does_not_open_a_closed_queue() {
+    let ours = started("ferrymq init ours", 2);
+    ours.mqsc(2, VAULT);
+    let (mut inner, reason) = (MessageDescriptor::default(), ReasonCode::Q_FULL);
+    let (none, author) = (bytes::Bytes::new(), "QM1.TO.QM2");
+    let header = DeadLetterHeader::wrap(
+        &mut inner,
+        &none,
+        reason,
+        "ORDERS",
+        "QM1",
+        author,
+        Timestamp::ZERO,
+    );
+    let mut put = described(put_to("VAULT", ""), |d| {
+        d.format.clone_from(&inner.format);
+    });
+    put.message.as_mut().unwrap().data = header;
+    put.object_queue_manager = "QM2".into();
+    ours.client().await.put(put).await.unwrap();
+    ours.wait_depth(2, DEAD, 1);
+    ours.wait_depth(2, "VAULT", 0);
+}
+
+#[test]
+fn regression_messages_in_transit_outlast_put_disabled_and_keep_the_groups_of_the_destination() {
+    let ours = started("ferrymq init ours", 2);
+    let others = String::from_iter((0..20).map(|n| format!("OU=a-directory-group-{n},")));
+    let subject = format!("CN=many,OU=Applications,{others}OU=pay,O=FerryMQ");
+    ours.admin(&format!("cert client {subject} --dir certs --out many"));
+    ours.mqsc(2, VAULT);
+    ours.mqsc(
+        2,
+        "SET AUTHREC PROFILE(VAULT) OBJTYPE(QUEUE) GROUP('pay') AUTHADD(PUT)",
+    );
+    ours.mqsc(
+        1,
+        "STOP CHANNEL(QM1.TO.QM2)
+         DEFINE QREMOTE(OUT) RNAME(VAULT) RQMNAME(QM2)
+         SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)",
+    );
+    ours.app("put OUT disabled --persistent -m QM1");
+    ours.app("put VAULT@QM2 groups --persistent -m QM1 --cert many.crt --key many.key");
+    ours.mqsc(
+        1,
+        "ALTER QREMOTE(OUT) PUT(DISABLED)\nSTART CHANNEL(QM1.TO.QM2)",
+    );
+    ours.wait_depth(2, "VAULT", 2);
 }

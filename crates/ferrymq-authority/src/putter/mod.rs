@@ -27,9 +27,9 @@ const ATTRIBUTE: &str = "ferrymq.user";
 pub struct Putter(Properties);
 
 impl Putter {
-    /// Records an application's user, or that of a channel.
+    /// Records an application's user, or that of a channel. `all` are the queue managers whose records may judge its messages.
     #[must_use]
-    pub fn new(objects: &QueueManager, user: &User) -> Self {
+    pub fn new<'a>(all: impl IntoIterator<Item = &'a QueueManager> + Clone, user: &User) -> Self {
         let mut names = Vec::new();
         if !user.administrator {
             if !push_name(&mut names, &user.name, BYTES_MAX) {
@@ -37,7 +37,11 @@ impl Putter {
             }
             let (granted, spare): (Vec<_>, Vec<_>) = user.groups.iter().partition(|name| {
                 let group = Entity::Group((*name).clone());
-                let own = objects.authorities.values().filter_map(|it| it.get(&group));
+                let records = all
+                    .clone()
+                    .into_iter()
+                    .flat_map(|it| it.authorities.values());
+                let own = records.filter_map(|it| it.get(&group));
                 own.flatten().any(|it| {
                     matches!(
                         it,

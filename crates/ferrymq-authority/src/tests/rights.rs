@@ -124,7 +124,7 @@ fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
     ];
     for (text, may_put) in users {
         let mut properties = Properties::NONE;
-        Putter::new(bench.objects(), &user(&text)).record_in(&mut properties);
+        Putter::new([&**bench.objects()], &user(&text)).record_in(&mut properties);
         assert!(properties.internal(InternalProperty::Putter).unwrap().len() <= 4096);
         let putter = Putter::recorded(&properties).unwrap();
         assert_eq!(may_reach(&bench, &putter, "PAY"), may_put, "{text}");
@@ -181,7 +181,7 @@ fn regression_a_presumed_putter_has_its_own_authority_and_that_of_every_applicat
 fn a_copy_has_its_subscribers_authority_and_its_reports_the_publishers() {
     let mut bench = Bench::new();
     bench.record("QUEUE MINE PRINCIPAL(reader) PUT");
-    let putter = |name| Putter::new(bench.objects(), &user(name));
+    let putter = |name| Putter::new([&**bench.objects()], &user(name));
     for publisher in [Putter::presumed(""), putter("writer")] {
         let mut descriptor = MessageDescriptor::default();
         if publisher != Putter::presumed("") {

@@ -44,6 +44,9 @@ const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a message that could not be put waits for the latest definitions.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// After that wait has failed, as without a majority, the channel goes on without it for this long.
+const CATCH_UP_PAUSE: Duration = Duration::from_secs(30);
+
 /// A partner that has bound to a channel that it may use, and its stream.
 pub struct Bound {
     pub bind: Bind,
@@ -98,6 +101,7 @@ pub async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
         held: VecDeque::new(),
         initiator: Arc::clone(initiator),
         may_lag: false,
+        next_catch_up: Instant::now(),
         has_open_batch: false,
         is_stopping: false,
         connected: true,
@@ -129,6 +133,7 @@ struct Conversation {
     initiator: Arc<ChannelInitiator>,
     /// Messages have arrived since this node last caught up with the definitions.
     may_lag: bool,
+    next_catch_up: Instant,
     /// A batch was begun, and its commit was not sent yet.
     has_open_batch: bool,
     /// A stop does not wait for memory.
@@ -285,12 +290,13 @@ impl Conversation {
             // A message is put by itself only after it has failed with others. Its sender may know a grant that this node lacks.
             if matches!(request, Request::Put(_))
                 && std::mem::take(&mut self.may_lag)
+                && self.next_catch_up <= Instant::now()
                 && records_decide(&self.handle().objects())
             {
-                let caught_up = Box::pin(self.initiator.catch_up());
-                timeout(CATCH_UP_TIMEOUT, caught_up)
-                    .await
-                    .unwrap_or_default();
+                let caught_up = timeout(CATCH_UP_TIMEOUT, Box::pin(self.initiator.catch_up()));
+                if caught_up.await.is_err() {
+                    self.next_catch_up = Instant::now() + CATCH_UP_PAUSE;
+                }
             }
             match self.authority.admit(self.handle(), request) {
                 Ok(request) => requests.push((ask, request)),

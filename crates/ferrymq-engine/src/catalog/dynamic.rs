@@ -184,11 +184,11 @@ impl Catalog {
         is_served
     }
 
-    /// Notes the user who made this queue, if it is temporary.
+    /// Notes the user who made this dynamic queue.
     pub(crate) fn set_creating_user(&mut self, name: &QueueName, user: &str) {
         let queue = self.qmgr.queues.get(name);
         if let Some(dynamic) = queue.and_then(|it| self.dynamic.get_mut(&it.base().id)) {
-            dynamic.user = dynamic.creator.map(|_| user.into());
+            dynamic.user = Some(user.into());
         }
     }
 

@@ -11,8 +11,8 @@ use ferrymq_types::{ApplicationType, InternalProperty, MessageDescriptor, Messag
 use super::Catalog;
 use crate::api::ObjectName;
 
-/// Beyond this many, all answers are forgotten and found again.
-const ANSWERS_MAX: usize = 4096;
+/// Beyond this many, all answers are forgotten and found again. One publication can ask for each of 10,000 subscribers.
+const ANSWERS_MAX: usize = 20_000;
 
 #[derive(Debug)]
 pub(super) struct Putters {
@@ -54,11 +54,12 @@ impl Putters {
 impl Catalog {
     /// Replaces the definitions of the cluster's other queue managers.
     pub(crate) fn set_others(&mut self, others: Vec<Arc<QueueManager>>) {
-        self.putters.routes.set_others(others);
-        self.putters.answers.get_mut().clear();
+        if self.putters.routes.set_others(others) {
+            self.putters.answers.get_mut().clear();
+        }
     }
 
-    /// Whether `putter` may put a message there now: by the records and any route, or as the creator of a temporary queue.
+    /// Whether `putter` may put a message there now: by the records and any route, or as the creator of a dynamic queue.
     pub(crate) fn may_reach(&self, putter: &Putter, name: &ObjectName) -> bool {
         let (objects, queue, there) = (&*self.qmgr, &name.queue, name.queue_manager.as_ref());
         let question = ["", queue.as_str(), there.map_or("", |it| it.as_str())];

@@ -5,7 +5,7 @@ use ferrymq_types::{Placement, ReasonCode};
 use super::handler;
 use crate::api::{Answer, ConnectionId, Failure, Put, PutAdmission, Step};
 use crate::dead_letters::accept_foreign_record;
-use crate::handlers::publish::publish_handler;
+use crate::handlers::publish::{is_retained_only, publish_handler};
 use crate::handlers::put::{Names, put_handler, recognise_dead_letter};
 use crate::handlers::redistribute::redistribute_handler;
 use crate::handlers::subscriptions::subscription_handler;
@@ -86,7 +86,11 @@ impl IntakeHandler<'_> {
             put.options.deliver_at = state.delivery.due;
         }
         if let Some(to) = self.topics.published_to(self.catalog, connection, &put)? {
-            put_handler!(self).check_publisher(&to, &put)?;
+            // A member passes on what it has retained, perhaps long after the publisher has retired.
+            let handler = put_handler!(self);
+            if !(is_retained_only(&to, &put.descriptor) && handler.is_from_member(connection)) {
+                handler.check_publisher(&to, &put)?;
+            }
             if to.alias.is_some() {
                 migrate::remove_admitted_topics(&mut put.descriptor.properties);
                 // The application chose the member of the alias, not that of the subscribers' copies.

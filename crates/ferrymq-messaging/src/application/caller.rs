@@ -349,7 +349,7 @@ impl Caller {
         }
         selector(text("SELECTOR"))?;
         if call.resume || call.durable || call.attributes.get("DEST").is_some() {
-            let putter = self.client.asker.putter(&self.queue_manager().objects());
+            let putter = self.client.asker.putter(self.queue_manager());
             let given = call
                 .attributes
                 .iter()

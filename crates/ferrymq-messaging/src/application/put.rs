@@ -92,7 +92,7 @@ impl Caller {
             descriptor.put_application_type = ApplicationType::UNIX;
             descriptor.application_origin_data.clear();
         }
-        let putter = asker.putter(&self.queue_manager().objects());
+        let putter = asker.putter(self.queue_manager());
         putter.record_in(&mut descriptor.properties);
         descriptor.failure = None;
         descriptor.expires_at = call.expiry.map(|after| self.now().saturating_add(after));

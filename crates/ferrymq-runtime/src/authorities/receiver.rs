@@ -1,7 +1,7 @@
 //! The authority of a receiving channel.
 
 use ferrymq_authority::{
-    Putter, Refusal, User, is_checked_there, needs_of_receiver, opened, records_decide,
+    Refusal, User, is_checked_there, needs_of_receiver, opened, records_decide,
 };
 use ferrymq_engine::{Failure, Object, ObjectName, Put, Request, request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
@@ -29,10 +29,6 @@ pub struct ReceiverAuthority {
     is_automatic: bool,
     /// The sending queue manager, if it belongs to this cluster.
     sender: Option<QueueManagerName>,
-}
-
-fn message_user(descriptor: &MessageDescriptor) -> User {
-    super::user_named(descriptor.user_identifier.trim_end())
 }
 
 impl ReceiverAuthority {
@@ -125,45 +121,38 @@ impl ReceiverAuthority {
         if !is_inside {
             (descriptor.properties).take_internal(InternalProperty::Arrival);
         }
-        let objects = &handle.objects();
         let putter = if self.by_context && self.user().administrator {
-            Putter::new(objects, &message_user(descriptor))
+            self.message_asker(descriptor).putter(handle)
         } else {
-            self.channel.putter(objects)
+            self.channel.putter(handle)
         };
         putter.record_in(&mut descriptor.properties);
     }
 
-    /// A retry checks only the putter. So of the two users that this channel checks, the one whom it refuses becomes the putter of
-    /// the dead letter.
+    /// A retry checks only the putter. So if `PUTAUT(CTX)` refuses the user whom a message names, and not the channel's, that user
+    /// becomes the putter of the dead letter.
     fn record_refused_user(&self, handle: &QueueManagerHandle, dead: &mut Put) {
-        let Ok(header) = DeadLetterHeader::read(&dead.header) else {
-            return;
-        };
-        let name = ObjectName::parse(&header.destination_queue, &header.destination_queue_manager);
-        let Some(name) = name
-            .ok()
-            .filter(|_| header.reason == ReasonCode::NOT_AUTHORIZED)
-        else {
-            return;
-        };
-        let refused = if !self.channel.could_open(handle, &name, &[Authority::Put]) {
-            self.channel.putter(&handle.objects())
-        } else if self.by_context
-            && !self
-                .message_asker(dead)
-                .could_open(handle, &name, &[Authority::Put])
+        if self.by_context
+            && let Ok(header) = DeadLetterHeader::read(&dead.header)
+            && header.reason == ReasonCode::NOT_AUTHORIZED
+            && let Ok(name) =
+                ObjectName::parse(&header.destination_queue, &header.destination_queue_manager)
+            && let named = self.message_asker(&dead.descriptor)
+            && self.channel.could_open(handle, &name, &[Authority::Put])
+            && !named.could_open(handle, &name, &[Authority::Put])
         {
-            Putter::new(&handle.objects(), &message_user(&dead.descriptor))
-        } else {
-            return;
-        };
-        refused.record_in(&mut dead.descriptor.properties);
+            (named.putter(handle)).record_in(&mut dead.descriptor.properties);
+        }
     }
 
-    fn message_asker(&self, put: &Put) -> Asker {
-        let (user, channel) = (message_user(&put.descriptor), &self.channel.application);
-        Asker::new(user, channel.clone(), Access::default(), None)
+    fn message_asker(&self, descriptor: &MessageDescriptor) -> Asker {
+        let user = super::user_named(descriptor.user_identifier.trim_end());
+        Asker::new(
+            user,
+            self.channel.application.clone(),
+            Access::default(),
+            None,
+        )
     }
 
     /// The retry of another queue manager's dead letter leaves unchecked, so the channel must be allowed to put to the origin that a record names.
@@ -219,7 +208,7 @@ impl ReceiverAuthority {
             });
         }
         let destination = (&name.queue, name.queue_manager.as_ref());
-        let message_user = self.by_context.then(|| self.message_asker(put));
+        let message_user = self.by_context.then(|| self.message_asker(&put.descriptor));
         let needs = needs_of_receiver(
             &objects,
             destination,

@@ -123,7 +123,10 @@ impl View {
 
     /// The user of a limited view, as the messages record it whose target it names.
     pub fn putter(&self) -> Option<Putter> {
-        self.0.as_ref().map(|it| it.asker.putter(&it.objects))
+        let limits = self.0.as_ref()?;
+        let definitions = limits.security.host.metadata().definitions();
+        let all = definitions.queue_managers.values().map(|it| &**it);
+        Some(Putter::new(Vec::from_iter(all), &limits.asker.user))
     }
 
     /// Whether lists include the queue.

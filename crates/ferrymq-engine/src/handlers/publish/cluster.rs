@@ -31,7 +31,7 @@ pub(super) const DUE_PROPERTY: &str = "mqps.Due";
 /// When its member accepted it, in the same form.
 pub(super) const ACCEPTED_PROPERTY: &str = "mqps.At";
 
-pub(super) fn is_retained_only(to: &PublishedTo, descriptor: &MessageDescriptor) -> bool {
+pub(crate) fn is_retained_only(to: &PublishedTo, descriptor: &MessageDescriptor) -> bool {
     to.is_from_another && descriptor.properties.get(RETAINED_ONLY_PROPERTY).is_some()
 }
 

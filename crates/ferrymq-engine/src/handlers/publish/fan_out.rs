@@ -148,8 +148,16 @@ impl CopyHandler<'_> {
                     publication.topic.as_str(),
                     step.now,
                 )
-                || subscription.is_revoked(self.catalog, self.topics.tree())
             {
+                continue;
+            }
+            if subscription.is_revoked(self.catalog, self.topics.tree()) {
+                let who = format!(
+                    "subscription {}, whose owner lacks SUB",
+                    subscription.name()
+                );
+                let queue = subscription.destination().queue;
+                copies.give_up(publication, queue, ReasonCode::NOT_AUTHORIZED, who);
                 continue;
             }
             if copies.reached.len() >= PUBLICATION_REACH_MAX {

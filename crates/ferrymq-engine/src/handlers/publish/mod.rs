@@ -19,7 +19,7 @@ use crate::handlers::routing::routing_handler;
 use crate::topics::{PublishedTo, resolve_topic, topic_of_alias};
 use copies::PUBLICATION_PROPERTIES;
 
-pub(crate) use cluster::is_retained_there;
+pub(crate) use cluster::{is_retained_only, is_retained_there};
 pub(crate) use copies::{Copies, Publication, Room};
 
 handler! {
@@ -60,7 +60,7 @@ impl PublishHandler<'_> {
         }
         self.catalog
             .check_quiescing(put.options.fail_if_quiescing)?;
-        if !cluster::is_retained_only(&to, &put.descriptor) {
+        if !is_retained_only(&to, &put.descriptor) {
             copy_handler!(self)
                 .check_topic(&to, put.logical_order || put.descriptor.is_in_group())?;
         }

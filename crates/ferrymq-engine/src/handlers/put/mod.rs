@@ -314,6 +314,8 @@ pub(crate) fn recognise_dead_letter(
     if put.descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
         return;
     }
+    // A header that came in the body is its putter's, whatever name it bears.
+    let is_own_header = !put.header.is_empty();
     if let Some(header) = embedded_header(&put.descriptor, &put.header, &put.body) {
         put.body = put.body.slice(header.len()..);
         put.header = header;
@@ -324,7 +326,8 @@ pub(crate) fn recognise_dead_letter(
     };
     // A channel signs its own headers; other dead letters are only passing through it.
     let channel = &receiver.row.channel;
-    if let Ok(header) = DeadLetterHeader::read(&put.header)
+    if is_own_header
+        && let Ok(header) = DeadLetterHeader::read(&put.header)
         && header.put_application_name == channel.as_str()
     {
         let descriptor = &mut put.descriptor;

@@ -11,7 +11,7 @@ use crate::redistribution::transit;
 
 impl PutHandler<'_> {
     /// Whether the connection receives from another member over the automatic channel.
-    pub(super) fn is_from_member(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn is_from_member(&self, connection: ConnectionId) -> bool {
         let mut receivers = self.channels.receivers();
         let receiver = receivers.find(|receiver| receiver.bound == Some(connection));
         let channel = receiver.and_then(|it| self.catalog.qmgr().channels.get(&it.row.channel));

@@ -30,7 +30,7 @@ pub(super) fn putter(w: &World) -> Putter {
         groups: ["Payments".into()].into(),
         administrator: false,
     };
-    Putter::new(&w.qmgr, &user)
+    Putter::new([&*w.qmgr], &user)
 }
 
 /// Defines `OUT` with this time, and lets `Payments` put to `granted`.
@@ -135,7 +135,7 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
                 administrator: true,
                 ..User::default()
             };
-            Putter::new(&w.qmgr, &subscriber).record_as_chooser(d);
+            Putter::new([&*w.qmgr], &subscriber).record_as_chooser(d);
         }
         w.done_put(C1, message);
         define_out(w, w.now.saturating_add(SECOND), granted);

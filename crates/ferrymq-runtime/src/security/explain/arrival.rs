@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_authority::{
-    Addressed, IndirectRoutes, Putter, Refusal, User, check, needs_of_receiver, opened,
-    records_decide, topic_objects, topic_of_alias,
+    Addressed, IndirectRoutes, Refusal, User, check, needs_of_receiver, opened, records_decide,
+    topic_objects, topic_of_alias,
 };
 use ferrymq_engine::ObjectName;
 use ferrymq_objects::{Authority, Definitions, PutAuthority, QueueManager, Target, TopicTree};
@@ -118,10 +118,15 @@ impl Explanation<'_> {
         routes.set_others(Vec::from_iter(
             others.filter(|it| it.attributes.name != *there).cloned(),
         ));
+        let authorities = self.handle.authorities();
         let arrival = format!("at {there}, over channel {channel}");
         let refusal = match of_channel {
             Err(refusal) => refusal,
-            Ok(()) if Putter::new(objects, &putter).may_reach(objects, &routes, name) => {
+            Ok(())
+                if authorities
+                    .putter(objects, &putter)
+                    .may_reach(objects, &routes, name) =>
+            {
                 self.pass("arrival", format!("{arrival}: it may be put to {}", name.0));
                 return Some(putter);
             }
