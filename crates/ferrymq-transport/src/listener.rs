@@ -124,6 +124,8 @@ struct Shared {
     registry: ConnectionRegistry,
     stats: Arc<ListenerStats>,
     refusals: Option<mpsc::Sender<Refusal>>,
+    /// Cancelled when the listener is told to stop.
+    shutdown: CancellationToken,
     /// Cancelled when all connections must end.
     cut: CancellationToken,
 }
@@ -196,6 +198,7 @@ impl Listener {
             registry: ConnectionRegistry::default(),
             stats: Arc::default(),
             refusals: None,
+            shutdown: CancellationToken::new(),
             cut: CancellationToken::new(),
         };
         Self {
@@ -289,7 +292,7 @@ impl Listener {
     }
 
     fn spawn(self, router: Option<Router>, amqp: Option<ServeAmqp>) -> ListenerHandle {
-        let shutdown = CancellationToken::new();
+        let shutdown = self.shared.shutdown.clone();
         ListenerHandle {
             local_addr: self.local_addr,
             stats: self.stats(),
@@ -515,7 +518,11 @@ async fn establish(
     let logged_as = idle_timeout.is_none().then(|| info.clone());
     let stream = Box::new(Keepalive::server(stream, &info, &shared.limits).logged_as(logged_as));
     let io = PeerIo::new(stream, info, slot, registration);
-    let io = io.with_http_deadlines(shared.limits.preface_deadline, idle_timeout);
+    let mut io = io.with_http_deadlines(shared.limits.preface_deadline, idle_timeout);
+    // An idle HTTP/1 client would not notice the close, and would use up the grace period.
+    if idle_timeout.is_none() {
+        io.linger_after(shared.shutdown.clone());
+    }
     drop(http.send(Ok(io)).await);
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use ferrymq_tls::{CipherSpec, PeerCertificate, TrustScope};
@@ -196,6 +196,8 @@ pub struct PeerIo {
     preface: Option<(usize, Pin<Box<Sleep>>)>,
     /// The idle timeout, and its timer, which writes and uploads restart.
     idle: Option<(Duration, Pin<Box<Sleep>>)>,
+    lingers_after: Option<CancellationToken>,
+    is_shut_down: bool,
     _slot: Slot,
     _registration: Registration,
 }
@@ -219,6 +221,8 @@ impl PeerIo {
             info,
             preface: None,
             idle: None,
+            lingers_after: None,
+            is_shut_down: false,
             _slot: slot,
             _registration: registration,
         }
@@ -228,6 +232,13 @@ impl PeerIo {
         self.preface = Some((PREFACE_BYTES, Box::pin(sleep(preface))));
         self.idle = idle.map(|timeout| (timeout, Box::pin(sleep(timeout))));
         self
+    }
+
+    /// Once `stop` is cancelled, a shutdown waits until the peer closes too, or the connection is cut.
+    ///
+    /// A closed socket answers data with a reset, so a client that is still sending would fail before it reads the last answers.
+    pub(crate) fn linger_after(&mut self, stop: CancellationToken) {
+        self.lingers_after = Some(stop);
     }
 
     /// Who is at the other end.
@@ -316,7 +327,21 @@ impl AsyncWrite for PeerIo {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.check_open(cx)?;
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+        if !self.is_shut_down {
+            ready!(Pin::new(&mut self.stream).poll_shutdown(cx))?;
+            self.is_shut_down = true;
+        }
+        if (self.lingers_after.as_ref()).is_some_and(CancellationToken::is_cancelled) {
+            let mut discarded = [0; 4096];
+            loop {
+                let mut buf = ReadBuf::new(&mut discarded);
+                let read = ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buf));
+                if read.is_err() || buf.filled().is_empty() {
+                    break;
+                }
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_write_vectored(

@@ -299,6 +299,43 @@ async fn a_stopped_listener_ends_its_connections_after_the_grace_period() {
 }
 
 #[tokio::test]
+async fn a_stopping_listener_does_not_reset_a_peer_that_is_still_sending() {
+    const PING: u8 = 6;
+    let limits = ServerLimits {
+        shutdown_grace: LONG * 2,
+        ..ServerLimits::default()
+    };
+    let server = Server::start(ListenerSecurity::PlainLoopback, limits);
+    let address = server.handle.local_addr();
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    // The preface, empty settings and a ping.
+    let start =
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\x08\x06\0\0\0\0\0abcdefgh";
+    socket.write_all(start).await.unwrap();
+    let (mut listener, mut stopping) = (Some(server.handle), None);
+    let mut head = [0; 9];
+    while socket.read_exact(&mut head).await.is_ok() {
+        let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
+        socket.read_exact(&mut payload).await.unwrap();
+        match (head[3], head[4]) {
+            (PING, 0) => {
+                head[4] = 1;
+                let answer = [&head[..], &payload].concat();
+                socket.write_all(&answer).await.unwrap();
+            }
+            (PING, _) => stopping = Some(tokio::spawn(listener.take().unwrap().stop())),
+            _ => {}
+        }
+    }
+    // More than the socket buffers hold, in frames of an unknown type.
+    let frame = [&[0, 0x40, 0, 0xee, 0, 0, 0, 0, 0][..], &[0; 0x4000]].concat();
+    socket.write_all(&frame.repeat(1024)).await.unwrap();
+    drop(socket);
+    let stopped = tokio::time::timeout(LONG, stopping.unwrap()).await;
+    stopped.unwrap().unwrap().unwrap();
+}
+
+#[tokio::test]
 async fn a_lost_connection_is_not_opened_again() {
     let server = Server::start(ListenerSecurity::PlainLoopback, ServerLimits::default());
     let connection = server.connect(None).await.unwrap();
