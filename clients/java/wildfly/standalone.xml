@@ -24,8 +24,8 @@
                 <application/>
               </security>
               <recovery>
-                <!-- WildFly recovers nothing without these. With CONNAUTH, give those of the beans' user; otherwise they are ignored. -->
-                <recover-credential user-name="app" password="unused"/>
+                <!-- WildFly recovers nothing without these. Give those of the beans' user. -->
+                <recover-credential user-name="app" password="${env.RECOVERY_PASSWORD}"/>
               </recovery>
             </connection-definition>
           </connection-definitions>

@@ -35,6 +35,9 @@ class WildFly {
         Path base = Files.createTempDirectory(Site.DIRECTORY, "wildfly");
         Path log = base.resolve("output");
         ProcessBuilder command = install(base).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
+        String password = "the password for recovery";
+        Site.ferrymq("auth", "user", "add", "app", "--group", "Applications", "--new-password-file", Files.writeString(base.resolve("password"), password).toString());
+        command.environment().put("RECOVERY_PASSWORD", password);
         Process first = command.start();
         Process server = first;
         try {
