@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use ferrymq_client::admin_wire::ListPlacementRequest;
-use ferrymq_objects::{AttributeValue, KeptKind, KeptName, ObjectClass, QueueManager, quote};
+use ferrymq_objects::{
+    AttributeValue, AuthorityObject, AuthorityProfile, KeptKind, KeptName, ObjectClass,
+    QueueManager, quote,
+};
 use ferrymq_operations::{Operations as _, Plan, Transport as _};
 use ferrymq_scripts::obstacles_to_teams;
 use ferrymq_types::ReasonCode;
@@ -96,8 +99,10 @@ async fn plans(
             seen: None,
             dry_run: true,
         };
-        run_plan(invocation, connected, plan.clone()).await?;
-        plans.push(plan);
+        if !plan.commands.is_empty() {
+            run_plan(invocation, connected, plan.clone()).await?;
+            plans.push(plan);
+        }
     }
     Ok(plans)
 }
@@ -136,6 +141,24 @@ fn commands<'a>(
         return Err(Failure::Usage(format!(
             "TOPIC({prefix}) exists with another topic string than '{team}', so nothing was changed; choose another name for the team"
         )));
+    }
+    let grant = |(profile, kind, authorities): (&str, &str, &str)| {
+        let (profile, group) = (quote(profile), quote(team));
+        format!(
+            "SET AUTHREC PROFILE({profile}) OBJTYPE({kind}) GROUP({group}) AUTHADD({authorities})"
+        )
+    };
+    let has_route = |name: &str| {
+        let profile = AuthorityProfile::new(AuthorityObject::RemoteQueueManager, name);
+        let records = profile.and_then(|it| objects.authorities.get(&it));
+        records.is_some_and(|it| it.keys().any(|entity| entity.name() == team))
+    };
+    let routes = others.filter(|name| !has_route(name));
+    let routes = routes.map(|name| grant((name, "RQMNAME", "PUT")));
+    // A repetition must not give back what an administrator has revoked.
+    if topic.is_some() && has(KeptKind::Quota) {
+        let limit = |it| format!("ALTER QUOTA({}) MAXFSIZE({it})", quote(&prefix));
+        return Ok(args.limit.map(limit).into_iter().chain(routes).collect());
     }
     // Like the profile `PAY.**`, the first does not cover a queue that is called `PAY`.
     let (queues, topics) = (format!("{prefix}.*.>"), format!("SYSTEM.TOPIC.{team}.>"));
@@ -186,13 +209,7 @@ fn commands<'a>(
         ("AMQ.**", "QUEUE", "PUT,INQ"),
         ("AMQP.**", "QUEUE", "PUT,INQ"),
     ];
-    let grant = |(profile, kind, authorities): (&str, &str, &str)| {
-        let (profile, group) = (quote(profile), quote(team));
-        format!(
-            "SET AUTHREC PROFILE({profile}) OBJTYPE({kind}) GROUP({group}) AUTHADD({authorities})"
-        )
-    };
     commands.extend(grants.map(grant));
-    commands.extend(others.map(|name| grant((name, "RQMNAME", "PUT"))));
+    commands.extend(routes);
     Ok(commands)
 }

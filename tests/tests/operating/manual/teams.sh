@@ -33,7 +33,9 @@ ferrymq team add pay --dry-run | grep -F "DEFINE QUOTA('PAY')"
 ferrymq team add pay --limit 1 | grep 'on QM1, QM2'
 ferrymq team add risk
 mqsc "ALTER REDELIVERY('PAY.*.>') MAXFAIL(1); ALTER REDELIVERY('SYSTEM.TOPIC.pay.>') MAXFAIL(1)"
+mqsc "SET AUTHREC PROFILE('PAY.**') OBJTYPE(QUEUE) GROUP('pay') AUTHRMV(CLR)"
 ferrymq team add pay
+mqsc "DISPLAY AUTHREC PROFILE('PAY.**') OBJTYPE(QUEUE) GROUP('pay')" | grep AUTHLIST | grep -v CLR
 mqsc "DISPLAY QUOTA(PAY) MAXFSIZE" | grep -F 'MAXFSIZE(1)'
 mqsc 'DEFINE QLOCAL(PAY.IN); DEFINE QLOCAL(RISK.IN)'
 as risk put PAY.IN first --user clerk --password-file right
