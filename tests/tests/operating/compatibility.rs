@@ -241,7 +241,10 @@ fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
         refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$policy"
         refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e 'DEFINE QUOTA(A)'
         ferrymq -m QM1 mqsc -e 'DEFINE QLOCAL(SIZED) MAXFSIZE(20)'
-        ferrymq cluster upgrade | grep -F "QM1: MAXFSIZE(20) of QLOCAL('SIZED') begins to apply"
+        ferrymq -m QM1 mqsc -e 'DEFINE QALIAS(SIDE.DOOR) TARGET(SIZED)' -e "SET AUTHREC PROFILE(SIZED) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(PUT)"
+        ferrymq cluster upgrade >listed
+        grep -F "QM1: MAXFSIZE(20) of QLOCAL('SIZED') begins to apply" listed
+        grep "no longer gives GROUP('Applications') .*GET.* on SIDE.DOOR" listed
         kill $! && wait $!
         eventually 'ferrymq cluster upgrade | grep "node3 does not answer"'
         refused 'node3 does not answer' ferrymq cluster upgrade --confirm

@@ -155,7 +155,7 @@ impl Queues {
             Ok(state) => match self.quota_reached(state).filter(|_| !has_failed) {
                 None => return Ok(()),
                 Some((name, max)) => format!(
-                    "the queues of QUOTA('{name}') have reached its limit of {max} MB; consume or purge their messages, or raise its MAXFSIZE"
+                    "the queues of QUOTA('{name}') have reached its limit of {max} MB; consume or purge their messages, dead letters and subscriptions included, or raise its MAXFSIZE"
                 ),
             },
             Err(ReasonCode::Q_SPACE_NOT_AVAILABLE) => format!(

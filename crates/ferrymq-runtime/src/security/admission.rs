@@ -248,7 +248,7 @@ impl Applicant {
             _ if self.is_amqp => Err(Denial::new(Check::ChannelNamed, NO_AMQP_CHANNEL)),
             _ if self.channel.is_empty() => Err(Denial::new(
                 Check::ChannelNamed,
-                "no channel was named: send the metadata ferrymq-channel with the name of a server-connection channel",
+                "no channel was named: send the metadata ferrymq-channel with the name of a server-connection channel, or give the command line --channel",
             )),
             _ => Err(Denial::new(
                 Check::ChannelDefined,

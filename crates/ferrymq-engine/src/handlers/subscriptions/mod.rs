@@ -191,9 +191,9 @@ impl SubscriptionHandler<'_> {
         if subscription.definition.has_fixed_user()
             && !self.connections.may_act_for(connection, owner)
         {
-            return Err(Failure::of(
-                ReasonCode::NOT_AUTHORIZED,
-                &subscription.name(),
+            let failure = Failure::of(ReasonCode::NOT_AUTHORIZED, &subscription.name());
+            return Err(failure.explained(
+                "the subscription of this name belongs to another user; choose another name",
             ));
         }
         Ok(())

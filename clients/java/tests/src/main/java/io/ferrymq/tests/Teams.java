@@ -1,7 +1,5 @@
 package io.ferrymq.tests;
 
-import static io.ferrymq.tests.Site.PATIENCE;
-import static io.ferrymq.tests.Site.ferrymq;
 import static io.ferrymq.tests.Site.mqsc;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -25,8 +23,8 @@ class Teams {
     static void addTeams() throws Exception {
         Site.harness("expect", "AMQ8077W");
         for (String team : List.of("pay", "risk")) {
-            ferrymq("team", "add", team);
-            ferrymq("cert", "client", "CN=" + team + ",OU=Applications,OU=" + team + ",O=FerryMQ", "--dir", "certs", "--out", "certs/" + team);
+            Site.ferrymq("team", "add", team);
+            Site.ferrymq("cert", "client", "CN=" + team + ",OU=Applications,OU=" + team + ",O=FerryMQ", "--dir", "certs", "--out", "certs/" + team);
         }
     }
 
@@ -61,9 +59,9 @@ class Teams {
             mqsc("SET AUTHREC PROFILE(RISK.CHECKS) OBJTYPE(QUEUE) GROUP('pay') AUTHADD(PUT)");
             asking.createProducer(asking.createQueue("RISK.CHECKS")).send(request);
 
-            Message received = answering.createConsumer(answering.createQueue("RISK.CHECKS")).receive(PATIENCE);
+            Message received = answering.createConsumer(answering.createQueue("RISK.CHECKS")).receive(Site.PATIENCE);
             answering.createProducer(received.getJMSReplyTo()).send(answering.createTextMessage("approved"));
-            assertEquals("approved", Site.text(asking.createConsumer(request.getJMSReplyTo()).receive(PATIENCE)));
+            assertEquals("approved", Site.text(asking.createConsumer(request.getJMSReplyTo()).receive(Site.PATIENCE)));
             refused(() -> asking.createConsumer(asking.createQueue("RISK.CHECKS")));
             refused(() -> asking.createConsumer(asking.createTopic("risk/#")));
         }
@@ -84,15 +82,15 @@ class Teams {
             mqsc(queue + "AUTHRMV(ALL);" + topic + "AUTHRMV(ALL)");
             owner.createProducer(owner.createQueue("PAY.SHARED")).send(owner.createTextMessage("secret"));
             owner.createProducer(owner.createTopic("pay/events")).send(owner.createTextMessage("secret"));
-            refused(() -> consumer.receive(PATIENCE));
-            refused(() -> subscriber.receive(PATIENCE));
+            refused(() -> consumer.receive(Site.PATIENCE));
+            refused(() -> subscriber.receive(Site.PATIENCE));
             refused(() -> producer.send(guest.createTextMessage("refused")));
 
             mqsc(queue + "AUTHADD(PUT)");
             producer.send(guest.createTextMessage("allowed"));
             MessageConsumer reader = owner.createConsumer(owner.createQueue("PAY.SHARED"));
-            assertEquals("secret", Site.text(reader.receive(PATIENCE)));
-            assertEquals("allowed", Site.text(reader.receive(PATIENCE)));
+            assertEquals("secret", Site.text(reader.receive(Site.PATIENCE)));
+            assertEquals("allowed", Site.text(reader.receive(Site.PATIENCE)));
         }
     }
 }
