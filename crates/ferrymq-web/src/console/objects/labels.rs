@@ -42,6 +42,7 @@ const SECTIONS: &[(&str, Labels)] = &[
         &[
             ("MAXDEPTH", "Maximum depth"),
             ("MAXMSGL", "Maximum length in bytes"),
+            ("MAXFSIZE", "Maximum size in MB"),
             ("CAPEXPRY", "Longest expiry in 0.1 s"),
             ("EXPIRY", "Lifetime in 0.1 s"),
             ("MAXINST", "Maximum connections"),
