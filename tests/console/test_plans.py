@@ -23,9 +23,7 @@ def on_second(nodes: Cluster, *arguments: str) -> CompletedProcess[bytes]:
 def test_a_dry_run_asks_every_member(cluster: Cluster, tmp_path: Path) -> None:
     name, file = cluster.queue("QM1").name, tmp_path / "file"
     file.write_text(f"ALTER QLOCAL({name}) USAGE(BACKOUT)")
-    status, warnings = dry_run(cluster, "QM2", file)
-    assert status == 0
-    assert f"GROUP('Applications') BROWSE,GET,PUT on the backout queue {name};" in warnings
+    assert dry_run(cluster, "QM2", file) == (0, "")
     Queue(cluster, "QM3", f"{name}@QM3").put("waiting")
     status, error = dry_run(cluster, "QM2", file)
     assert status == 3

@@ -105,7 +105,9 @@ def test_whatever_init_writes_passes_config_check(cluster: Cluster) -> None:
                 script = max(other.directory.rglob("*.mqsc"))
                 reports.append(cluster.run("config", "check", str(script), "-ojson"))
     for report in reports:
-        assert json.loads(report) == {"refused": [], "findings": [], "warnings": []}
+        checked = json.loads(report)
+        assert checked.pop("common_grants")
+        assert checked == {"refused": [], "findings": [], "warnings": []}
 
 
 @pytest.mark.usefixtures("destinations")
@@ -238,7 +240,7 @@ def test_a_partner_needs_pub_for_another_members_own_alias(cluster: Cluster, res
     cluster.mqsc("QM2", "DEFINE QLOCAL(RATES)", "DEFINE SUB(RATES) TOPICOBJ(FX) DEST(RATES)")
     cluster.mqsc(
         "QM1",
-        f"DEFINE CHANNEL(PARTNER) CHLTYPE(RCVR) MCAUSER('partner') {tls}",
+        f"DEFINE CHANNEL(PARTNER) CHLTYPE(RCVR) MCAUSER('partner') PUTAUT(DEF) {tls}",
         "SET CHLAUTH(PARTNER) TYPE(SSLPEERMAP) SSLPEER('OU=Nodes') USERSRC(CHANNEL)",
         f"{grant} OBJTYPE(QMGR) AUTHADD(CONNECT,SETALL)",
         f"{grant} OBJTYPE(QUEUE) PROFILE(OWN.FX) AUTHADD(PUT,SETALL)",

@@ -121,5 +121,5 @@ async fn a_new_transmission_queue_is_closed_and_an_application_learns_no_closed_
 
     add_user(&nodes, "shop");
     let (_, remark) = check(&nodes.run_line(1, "auth user disable shop"), 0);
-    assert_has(&remark, "A certificate with CN=shop");
+    assert_has(&remark, "every certificate with CN=shop");
 }
