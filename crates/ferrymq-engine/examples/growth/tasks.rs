@@ -118,7 +118,7 @@ mod tests {
         amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::answer_first_declares amqp/wire::close amqp/wire::new
         application/session::ask autoconfig/runner::pause backup/freshness::catch_up_replica backup/mod::pace
         backup/participant::pin backup/prepared::keep channels/initiator/commands::wait_if_stopping channels/locator::until_active
-        channels/receiver_task::memory_poll
+        channels/receiver_task::memory_poll channels/receiver_task::send_requests
         channels/saved_state::keep_current channels/saved_state::shut_down channels/waits::next_timer channels/waits::reached
         queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
         engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before

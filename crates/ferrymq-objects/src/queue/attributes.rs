@@ -98,7 +98,7 @@ attributes! {
     IMGRCOVQ: LOCAL_MODEL, words(&["QMGR", "YES", "NO"]) => ignored("QMGR", MEDIA);
     INITQ: LOCAL_MODEL, NAME => field(QLOCAL, initiation_queue).inquiry("InitiationQName", &[]);
     MAXDEPTH: LOCAL_MODEL, NINES => field(QLOCAL, max_depth).inquiry("MaxQDepth", &[]);
-    MAXFSIZE: LOCAL_MODEL, number_or("DEFAULT", 20, MEGABYTES_MAX as u64) => sparse("DEFAULT");
+    MAXFSIZE: LOCAL_MODEL, number_or("DEFAULT", 20, MEGABYTES_MAX as u64) => sparse("DEFAULT").inquiry("MaxQueueFileSize", &[("DEFAULT", -1)]);
     MAXMSGL: LOCAL_MODEL, MESSAGE_LENGTH => field(QLOCAL, max_message_length).inquiry("MaxMsgLength", &[]);
     MONQ: LOCAL_MODEL, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
     MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence).inquiry("MsgDeliverySequence", &[("PRIORITY", 0), ("FIFO", 1)]).label("Delivery", "Delivery order");
