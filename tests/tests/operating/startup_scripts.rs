@@ -28,7 +28,7 @@ fn regression_a_script_continues_after_a_crash_at_any_write() {
     let script = r#"
         echo 'DEFINE QLOCAL(OLD)' >start.mqsc
         serve
-        seq 600 | ferrymq put OLD --lines --persistent
+        seq 600 | ferrymq put OLD --lines --persistent >/dev/null
         stop
         mv data before
         cat >script <<END
@@ -39,7 +39,7 @@ DELETE QLOCAL(OLD) PURGE
 DEFINE QALIAS(OLD) TARGET(NEW)
 END
         crash() { rm -rf data; cp -a before data; cp script start.mqsc; ! FERRYMQ_CRASH_AT=$1 serve; }
-        finish() { serve; ferrymq get OLD --count all --lines | cmp - <(seq 600); ferrymq mqsc -q -e 'DISPLAY QALIAS(OLD)'; stop; }
+        finish() { serve; ferrymq browse OLD --lines | cmp - <(seq 600); ferrymq mqsc -q -e 'DISPLAY QALIAS(OLD)'; stop; }
         for point in move.after_page raft.before_append raft.before_apply; do
             hit=1
             while crash $point:$hit; do
