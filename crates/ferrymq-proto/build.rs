@@ -17,11 +17,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(out.join("descriptor_set.bin"), descriptors.encode_to_vec())?;
     // Where message bodies travel, byte fields become `Bytes`, which need no copy out of the receive buffer.
     let packages = [
-        "v1", "admin", "channel", "gossip", "raft", "replica", "storage",
+        "v1", "admin", "channel", "gossip", "queues", "raft", "replica", "storage",
     ];
     prost_build::Config::new()
         .bytes(packages.map(|it| format!(".ferrymq.{it}")))
-        .btree_map([".ferrymq.member"])
+        .btree_map([".ferrymq.member", ".ferrymq.queues"])
         .type_attribute(".ferrymq.member.v1.PlanRun", "#[derive(PartialOrd, Ord)]")
         // The progress file of the startup scripts holds refusals as JSON.
         .type_attribute(
@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// tonic's generator, except that the `Messaging` server uses the codec of `src/codec.rs`.
+/// tonic's generator, except that the servers of applications use the codec of `src/codec.rs`.
 struct Services;
 
 impl ServiceGenerator for Services {
@@ -41,7 +41,7 @@ impl ServiceGenerator for Services {
         let client = tonic_prost_build::configure().build_server(false);
         client.service_generator().generate(service.clone(), code);
         let mut server = tonic_prost_build::configure().build_client(false);
-        if service.name == "Messaging" {
+        if ["Messaging", "Queues"].contains(&service.name.as_str()) {
             server = server.codec_path("crate::codec::CopyingCodec");
         }
         server.service_generator().generate(service, code);

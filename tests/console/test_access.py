@@ -10,10 +10,15 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from itertools import count
+from pathlib import Path
 from random import Random
+from typing import Any
 
 import ferrymq
+import grpc
 import pytest
+from google.protobuf.empty_pb2 import Empty
+from google.protobuf.unknown_fields import UnknownFieldSet
 
 from access_model import (
     ALIASES,
@@ -48,6 +53,11 @@ def is_allowed(call: Callable[[], object]) -> bool:
     return True
 
 
+def field(number: int, text: str) -> bytes:
+    """A short field of a protobuf message."""
+    return bytes([number << 3 | 2, len(text)]) + text.encode()
+
+
 class User:
     """A certificate and an account with the same name and groups, and their connections."""
 
@@ -73,9 +83,42 @@ class User:
         # Proton compares DNS names only, and the nodes have IP addresses.
         tls.set_peer_authentication(SSLDomain.VERIFY_PEER)
         tls.set_credentials(self.tls["cert"], self.tls["key"], None)
-        [address] = re.findall(r'(?m)^amqp = "(.*?)"', cluster.node("QM1").config.read_text())
-        amqp = BlockingConnection(f"amqps://{address}", timeout=PATIENCE, ssl_domain=tls)
-        self.amqp = stack.enter_context(contextlib.closing(amqp))
+
+        def amqp(qmgr: str) -> BlockingConnection:
+            [address] = re.findall(r'(?m)^amqp = "(.*?)"', cluster.node(qmgr).config.read_text())
+            options = {"timeout": PATIENCE, "ssl_domain": tls, "virtual_host": "QM1"}
+            connection = BlockingConnection(f"amqps://{address}", **options)
+            return stack.enter_context(contextlib.closing(connection))
+
+        # The node of QM2 relays these three to QM1.
+        self.amqp, self.relayed_amqp = amqp("QM1"), amqp("QM2")
+        self.relayed = stack.enter_context(cluster.connect(url=cluster.url("QM2"), **self.tls))
+        pems = [Path(it).read_bytes() for it in [cluster.ca, self.tls["key"], self.tls["cert"]]]
+        address = cluster.url("QM2").removeprefix("https://")
+        channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(*pems))
+        self.channel = stack.enter_context(channel)
+
+    def queues(self, method: str, request: bytes) -> bytes | None:
+        """The response of the `Queues` service, or None if it refuses the user."""
+        call = self.channel.unary_unary(f"/ferrymq.queues.v1.Queues/{method}")
+        metadata = [("ferrymq-queue-manager", "QM1"), ("ferrymq-channel", "APP.SVRCONN")]
+        try:
+            return call(request, metadata=metadata, timeout=PATIENCE)
+        except grpc.RpcError as error:
+            if ("ferrymq-reason", str(NOT_AUTHORIZED)) not in error.trailing_metadata():
+                raise
+            return None
+
+    def send(self, queue: str) -> bool:
+        message = field(5, field(1, "secret").decode())
+        request = field(1, str(next(NUMBERS))) + field(2, queue) + message
+        return self.queues("Send", request) is not None
+
+    def receive(self, queue: str) -> bool:
+        if (response := self.queues("Receive", field(1, queue))) is None:
+            return False
+        fields = {it.field_number: it.data for it in UnknownFieldSet(Empty.FromString(response))}
+        return self.queues("Ack", field(1, fields[2].decode())) is not None
 
     def explain(self, qmgr: str, name: str, need: str) -> bool:
         client = ["--via=APP.SVRCONN", f"--client-cert={self.tls['cert']}", f"--need={need}"]
@@ -107,18 +150,18 @@ class User:
             return False
         return True
 
-    def amqp_put(self, queue: str) -> bool:
+    def amqp_put(self, amqp: Any, queue: str) -> bool:
         from proton import Message
 
         def send(name: str) -> None:
-            with contextlib.closing(self.amqp.create_sender(queue, name=name)) as sender:
+            with contextlib.closing(amqp.create_sender(queue, name=name)) as sender:
                 sender.send(Message(body="secret", durable=True))
 
         return self.link(send)
 
-    def amqp_get(self, queue: str) -> bool:
+    def amqp_get(self, amqp: Any, queue: str) -> bool:
         def receive(name: str) -> None:
-            with contextlib.closing(self.amqp.create_receiver(queue, name=name)) as receiver:
+            with contextlib.closing(amqp.create_receiver(queue, name=name)) as receiver:
                 receiver.receive()
                 receiver.accept()
 
@@ -187,7 +230,10 @@ class Site:
     def try_puts(self, user: User, name: str, handle: ferrymq.Queue | None) -> None:
         routes = {
             "gRPC put": lambda: is_allowed(lambda: user.here.put(name, "secret")),
-            "AMQP put": lambda: user.amqp_put(name),
+            "relayed gRPC put": lambda: is_allowed(lambda: user.relayed.put(name, "secret")),
+            "relayed Send": lambda: user.send(name),
+            "AMQP put": lambda: user.amqp_put(user.amqp, name),
+            "relayed AMQP put": lambda: user.amqp_put(user.relayed_amqp, name),
             "REST put": lambda: user.request("POST", f"{name}/messages", json={"body": "secret"}),
         }
         if handle:
@@ -213,7 +259,10 @@ class Site:
         routes = [
             ("gRPC get", ["GET"], lambda: is_allowed(lambda: user.here.get(name))),
             ("gRPC browse", ["BROWSE"], lambda: is_allowed(lambda: list(user.here.browse(name)))),
-            ("AMQP get", ["GET"], lambda: user.amqp_get(name)),
+            ("relayed gRPC get", ["GET"], lambda: is_allowed(lambda: user.relayed.get(name))),
+            ("relayed Receive", ["GET"], lambda: user.receive(name)),
+            ("AMQP get", ["GET"], lambda: user.amqp_get(user.amqp, name)),
+            ("relayed AMQP get", ["GET"], lambda: user.amqp_get(user.relayed_amqp, name)),
             ("REST get", ["GET"], lambda: user.request("POST", f"{name}/messages:get")),
             ("explain get", ["GET"], lambda: user.explain("QM1", name, "get")),
         ]

@@ -712,6 +712,12 @@ impl Nodes {
         }
     }
 
+    /// Where other nodes reach node `number`.
+    #[must_use]
+    pub fn peer_address(&self, number: usize) -> SocketAddr {
+        self.node(number).peer
+    }
+
     /// How an application connects to node `number`.
     ///
     /// # Panics

@@ -38,6 +38,7 @@ mod metrics;
 mod operating;
 mod properties;
 mod publish_subscribe;
+mod queues_api;
 #[path = "replication/main.rs"]
 mod replication;
 mod request_reply;

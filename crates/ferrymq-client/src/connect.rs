@@ -126,6 +126,7 @@ pub struct Introduction {
     queue_manager: Option<AsciiMetadataValue>,
     authorization: Option<AsciiMetadataValue>,
     group: Option<AsciiMetadataValue>,
+    redirect: Option<AsciiMetadataValue>,
 }
 
 impl Introduction {
@@ -167,6 +168,7 @@ impl Interceptor for Introduction {
             ("authorization", &self.authorization),
             ("ferrymq-channel", &self.channel),
             ("ferrymq-group", &self.group),
+            ("ferrymq-redirect", &self.redirect),
             ("ferrymq-app-name", &self.application),
         ] {
             if let Some(value) = value {
@@ -255,7 +257,14 @@ impl Client {
         self.connection.name().to_owned()
     }
 
-    /// This client for the named queue manager: any other refuses its sessions and messaging calls with 2058.
+    /// Whether a node that does not run the queue manager refuses messaging calls (2543, 2059 or 2058). By default it relays them.
+    #[must_use]
+    pub fn with_redirect(mut self, redirect: bool) -> Self {
+        self.introduction.redirect = redirect.then(|| AsciiMetadataValue::from_static("true"));
+        self
+    }
+
+    /// This client for the named queue manager: an unknown name is refused with 2058.
     /// An empty name means the node's own queue manager; a node that has several refuses it.
     #[must_use]
     pub fn with_queue_manager(mut self, name: &str) -> Self {

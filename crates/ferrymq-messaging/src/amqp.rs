@@ -3,7 +3,7 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | `wire` | Moves bytes and time between the socket and the protocol |
+//! | `wire` | Moves bytes and time between the socket and the protocol, or a relay |
 //! | `admission`, `client_ids` | Who may connect, to which queue manager, and with which settings |
 //! | `port` | What differs between `listen.amqp` and `listen.mq` |
 //! | `control` | The requests of the Java library |
@@ -38,7 +38,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_runtime::host::Host;
 use ferrymq_runtime::security::Security;
 use ferrymq_runtime::text::shorten;
-use ferrymq_transport::{Listener, ListenerHandle, PeerInfo, PeerIo, ServeAmqp};
+use ferrymq_transport::{Listener, ListenerHandle, PeerInfo, PeerIo, ServeStream};
 use ferrymq_types::ReasonCode;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -46,6 +46,7 @@ use tonic::transport::server::Router;
 use tracing::{info, warn};
 
 use crate::application::SessionOptions;
+use crate::relay::{HOLD, Relay, Relays, Unrelayed};
 use admission::{Admission, Applicant, Gate};
 use affinity::Affinities;
 use bridge::Bridge;
@@ -70,6 +71,7 @@ const LOG_PERIOD: Duration = Duration::from_secs(10);
 struct Server {
     host: Arc<Host>,
     gate: Gate,
+    relays: Arc<Relays>,
     groups: Arc<Groups>,
     client_ids: Arc<ClientIds>,
     compatibility: Arc<Compatibility>,
@@ -78,17 +80,25 @@ struct Server {
     faults: Mutex<(Instant, u32)>,
 }
 
+/// Who serves a connection after its `open`.
+enum Opened {
+    Here(Box<Driver>),
+    Elsewhere(Box<Relay>),
+}
+
 /// What the listeners share.
 pub struct Servers {
     security: Arc<Security>,
     replication: Arc<Replication>,
+    relays: Arc<Relays>,
     affinities: Arc<Affinities>,
     client_ids: Arc<ClientIds>,
     compatibility: Arc<Compatibility>,
 }
 
 impl Servers {
-    pub fn new(security: &Arc<Security>, replication: &Arc<Replication>) -> Self {
+    pub fn new(security: &Arc<Security>, relays: &Arc<Relays>) -> Self {
+        let replication = relays.replication();
         let host = replication.host().clone();
         let affinities = Arc::new(Affinities::new(host.gossip()));
         let followed = affinities.clone();
@@ -101,6 +111,7 @@ impl Servers {
         Self {
             security: security.clone(),
             replication: replication.clone(),
+            relays: relays.clone(),
             affinities,
             client_ids: Arc::default(),
             compatibility: Arc::default(),
@@ -134,6 +145,7 @@ impl Servers {
         Arc::new(Server {
             host,
             gate: Gate::new(self.security.clone(), self.replication.clone(), port),
+            relays: self.relays.clone(),
             groups: Groups::start(&self.replication, port, self.affinities.clone()),
             client_ids: self.client_ids.clone(),
             compatibility: self.compatibility.clone(),
@@ -144,7 +156,7 @@ impl Servers {
 }
 
 impl Server {
-    fn into_service(self: Arc<Self>) -> ServeAmqp {
+    fn into_service(self: Arc<Self>) -> ServeStream {
         Box::new(move |io, stop| Box::pin(self.clone().serve(io, stop)))
     }
 
@@ -154,8 +166,16 @@ impl Server {
         let mut wire = Wire::new(io, self.limits, &mechanisms, self.host.memory().clone());
         // Boxed, so that an open connection does not keep the memory of its handshake.
         let handshake = Box::pin(self.handshake(&mut wire, &peer));
-        if let Some(Some(driver)) = stop.run_until_cancelled(handshake).await {
-            driver.run(&mut wire, &stop).await;
+        match stop.run_until_cancelled(handshake).await.flatten() {
+            Some(Opened::Here(driver)) => {
+                let entry_stops = peer.relayed.as_ref().map(|it| &it.entry_stops);
+                driver
+                    .run(&mut wire, &stop, entry_stops.unwrap_or(&stop))
+                    .await;
+            }
+            // At a stop of this node, the other one ends the connection.
+            Some(Opened::Elsewhere(relay)) => return Box::pin(wire.relay(relay.io)).await,
+            None => {}
         }
         if let Some(Ending::Fault(fault)) = wire.close().await {
             self.log_end(&peer, &fault.to_string());
@@ -163,27 +183,28 @@ impl Server {
     }
 
     /// Handles events until the connection is open, or has ended.
-    async fn handshake(&self, wire: &mut Wire, peer: &PeerInfo) -> Option<Driver> {
+    async fn handshake(&self, wire: &mut Wire, peer: &PeerInfo) -> Option<Opened> {
         let mut call = None;
         loop {
             let command = match (wire.next_event().await?, &call) {
                 (Event::AuthenticationRequested(credentials), _) => {
-                    match self.gate.authenticate(peer, &credentials).await {
+                    let authorization = admission::authorization(peer, &credentials);
+                    match self.gate.authenticate(peer, authorization.as_deref()).await {
                         Ok(authenticated) => {
-                            call = Some(authenticated);
+                            call = Some((authenticated, authorization));
                             Command::Authenticate(Verdict::Accepted)
                         }
                         Err(verdict) => Command::Authenticate(verdict),
                     }
                 }
-                (Event::OpenRequested(request), Some(call)) => {
+                (Event::OpenRequested(request), Some((call, authorization))) => {
                     let applicant = Applicant {
                         peer,
                         call,
                         request: &request,
                     };
-                    match self.open(wire, applicant).await {
-                        Ok(driver) => return Some(driver),
+                    match self.open(wire, applicant, authorization.clone()).await {
+                        Ok(opened) => return Some(opened),
                         Err(error) => Command::Close(Some(error)),
                     }
                 }
@@ -193,12 +214,40 @@ impl Server {
         }
     }
 
-    async fn open(&self, wire: &mut Wire, applicant: Applicant<'_>) -> Result<Driver, Error> {
+    async fn open(
+        &self,
+        wire: &mut Wire,
+        applicant: Applicant<'_>,
+        authorization: Option<String>,
+    ) -> Result<Opened, Error> {
         let (peer, request) = (applicant.peer, applicant.request);
-        let default = self.gate.queue_manager(request.hostname.as_deref());
+        let chosen = peer.relayed.as_ref().map(|it| it.queue_manager.as_str());
+        let default = self
+            .gate
+            .queue_manager(chosen.or(request.hostname.as_deref()));
         self.gate.check_port(request, default.as_deref())?;
         self.gate.check_case(request, default.as_deref())?;
         let visit = self.groups.visit(request, default.as_deref())?;
+        let name = visit.as_ref().map(|it| it.member().clone());
+        let name = name.or_else(|| Some(default?.attributes.name.clone()));
+        if let Some(name) = name
+            .as_ref()
+            .filter(|name| self.relays.is_needed(peer, name))
+            && let Some(kind) = self.gate.relay_kind(request)
+        {
+            let until = tokio::time::Instant::now() + HOLD;
+            match self
+                .relays
+                .open(name, peer, (kind, authorization), until)
+                .await
+            {
+                Ok(relay) => return Ok(Opened::Elsewhere(Box::new(relay))),
+                Err(Unrelayed::Failed(error)) => {
+                    return Err(try_again(error_of(&error).description()));
+                }
+                Err(Unrelayed::Here) => {}
+            }
+        }
         if let Some(visit) = visit.as_ref().filter(|it| it.is_elsewhere()) {
             let member = visit.member();
             let text = "the member for this connection does not run on this node";
@@ -207,8 +256,6 @@ impl Server {
             applicant.call.wait_before_answer().await;
             return Err(error);
         }
-        let name = visit.as_ref().map(|it| it.member().clone());
-        let name = name.or_else(|| Some(default?.attributes.name.clone()));
         let Admission {
             caller,
             settings,
@@ -216,6 +263,10 @@ impl Server {
         } = self.gate.admit(applicant, name).await?;
         let library =
             control::Library::greet(request, &caller, visit.as_ref(), &mut wire.connection)?;
+        if peer.relayed.is_some() {
+            // The client may reach no other address than the one that it has.
+            failover.clear();
+        }
         if visit.as_ref().is_some_and(Visit::is_of_group) {
             // The list would replace the addresses of the other members.
             failover.clear();
@@ -268,7 +319,8 @@ impl Server {
             failover,
         };
         tell(&mut wire.connection, open);
-        Ok(Driver::new(bridge.with_visit(visit), session, client_id))
+        let driver = Driver::new(bridge.with_visit(visit), session, client_id);
+        Ok(Opened::Here(Box::new(driver)))
     }
 
     fn log_end(&self, peer: &PeerInfo, cause: &str) {

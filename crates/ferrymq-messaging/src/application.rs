@@ -13,6 +13,7 @@ mod message_token;
 mod ownership;
 mod put;
 mod read;
+mod receipts;
 mod session;
 mod single_get;
 mod subscriptions;
@@ -37,6 +38,7 @@ pub use caller::Caller;
 pub(crate) use caller::{Outcome, object_name};
 pub use ferrymq_cluster::homes::put_search::PutState;
 pub(crate) use read::Browser;
+pub use receipts::Receipts;
 pub use session::{AnswerSource, CallSink, End, SessionOptions};
 use unit_ids::UnscopedIds;
 

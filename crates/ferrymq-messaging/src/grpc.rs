@@ -1,11 +1,13 @@
-//! `ferrymq.v1.Messaging`: the translation between gRPC and the application API.
+//! `ferrymq.v1.Messaging` and `ferrymq.queues.v1.Queues`: the translation between gRPC and the application API.
 
 mod attributes;
 pub mod bindings;
 mod calls;
 mod channel_table;
 mod deadline;
+mod queues;
 mod receive_limit;
+pub mod relay;
 mod responses;
 pub mod routes;
 mod service;
@@ -14,6 +16,7 @@ mod topics;
 mod validation;
 
 use ferrymq_runtime::host::Host;
+use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
 use tonic::Request;
 
@@ -23,6 +26,14 @@ pub const QUEUE_MANAGER_KEY: &str = "ferrymq-queue-manager";
 /// The group that a client has asked for, such as `*ANY`; `*` if it has no name and several addresses.
 fn group<T>(request: &Request<T>) -> Option<&str> {
     request.metadata().get("ferrymq-group")?.to_str().ok()
+}
+
+/// Resolves when the node that relays a client stops.
+async fn entry_stopped(peer: Option<&PeerInfo>) {
+    match peer.and_then(|peer| peer.relayed.as_ref()) {
+        Some(relayed) => relayed.entry_stops.cancelled().await,
+        None => std::future::pending().await,
+    }
 }
 
 /// The queue manager for a request that names none.

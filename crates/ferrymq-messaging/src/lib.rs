@@ -12,3 +12,4 @@
 pub mod amqp;
 pub mod application;
 pub mod grpc;
+pub mod relay;

@@ -28,8 +28,10 @@ use ferrymq_cluster::node::{Node, health};
 use ferrymq_cluster::queue_managers::{QueueManagers, announcements};
 use ferrymq_cluster::replication::{Replication, placement};
 use ferrymq_messaging::amqp;
-use ferrymq_messaging::grpc::bindings;
+use ferrymq_messaging::application::Receipts;
 use ferrymq_messaging::grpc::routes::{application_routes, messaging_routes};
+use ferrymq_messaging::grpc::{bindings, relay};
+use ferrymq_messaging::relay::Relays;
 use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig, OpenError};
 use ferrymq_proto::admin_v1::admin_server::AdminServer;
 use ferrymq_proto::admin_v1::auth_server::AuthServer;
@@ -66,7 +68,6 @@ use tracing::{info, warn};
 use crate::metrics;
 use crate::services::channel::ChannelService;
 use crate::services::discovery::DiscoveryService;
-use crate::services::load_balancer;
 use crate::web::{WebApp, WebListener};
 
 /// What a node that is up tells its caller.
@@ -486,10 +487,16 @@ async fn serve(
     let host = node.host();
     data_directory::end_first_start(&host.config().node.data_dir)
         .map_err(|error| RunError::metadata(&error))?;
-    let bindings = bindings::bind(server.security(), node.replication())?;
+    let (relays, receipts) = (Relays::new(node.replication()), Arc::default());
+    let bindings = bindings::bind(server.security(), node.replication(), &receipts)?;
     // Replicas bound what they send ahead, and rely on windows that are larger.
     let peer_limits = ServerLimits::default();
-    let peer = peer.map(|listener| listener.start(router(host, &peer_limits, peer_routes(server))));
+    let peer = peer.map(|listener| {
+        listener.start_with_relays(
+            relays.service(),
+            router(host, &peer_limits, peer_routes(server)),
+        )
+    });
     if peer.is_some() {
         match host.metadata().bootstrap().await {
             // A removed node starts, so that it can be drained.
@@ -510,7 +517,7 @@ async fn serve(
         autoconfig::run(server).await?;
         placement::replicate_configured(node.replication()).await?;
     }
-    let (mut reporter, routes) = mq_routes(server).await;
+    let (mut reporter, routes) = mq_routes(server, &relays, &receipts).await;
     let web = match web {
         Some(web) => {
             let placement = Arc::new(AdminService::new(server.clone(), Callers::Administrators));
@@ -520,11 +527,17 @@ async fn serve(
         None => None,
     };
     let limits = host.memory().sizes().server_limits();
-    let routes = load_balancer::apply(node.queue_managers(), routes);
-    let servers = amqp::Servers::new(server.security(), node.replication());
-    let mq = servers.start_beside(mq, router(host, &limits, routes));
+    let routes = host
+        .connections()
+        .limit_memory(routes, host.memory().clone());
+    let servers = amqp::Servers::new(server.security(), &relays);
+    let mq = servers.start_beside(
+        mq,
+        listener_server(&limits).add_routes(relay::apply(&relays, routes)),
+    );
     let bindings = bindings.map(|(listener, routes)| listener.start(router(host, &limits, routes)));
     let amqp = amqp.map(|listener| servers.start(listener));
+    relays.begin(mq.inlet(), amqp.as_ref().map(ListenerHandle::inlet));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     host.set_serving(true);
     host.tasks()
@@ -535,7 +548,7 @@ async fn serve(
     host.set_serving(false);
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.queue_managers().quiesce();
-    // Active replicas hand over while the listeners still redirect their clients.
+    // Active replicas hand over while the listeners still relay and redirect their clients.
     tokio::join!(
         node.queue_managers().stop_channels(),
         node.replication().registry().stopped()
@@ -544,7 +557,8 @@ async fn serve(
         stop_listener(Some(mq)),
         stop_listener(amqp),
         stop_listener(bindings),
-        stop_listener(web)
+        stop_listener(web),
+        relays.announce_stop()
     );
     // The streams of the other nodes end with Raft.
     tokio::join!(stop_listener(peer), host.metadata().shutdown());
@@ -591,24 +605,28 @@ fn with_administration(routes: Routes, admin: &AdminService) -> Routes {
         .add_service(XaService::server(admin))
 }
 
-async fn mq_routes(server: &Arc<CommandServer>) -> (HealthReporter, Routes) {
+async fn mq_routes(
+    server: &Arc<CommandServer>,
+    relays: &Arc<Relays>,
+    receipts: &Arc<Receipts>,
+) -> (HealthReporter, Routes) {
     let (security, replication) = (server.security(), server.replication());
     let (health, health_service) = health_reporter();
     let names = server.host().config().node.qmgrs.iter();
-    let always = ["", "ferrymq.v1.Messaging"].map(str::to_owned);
+    let always = health::SERVICES.map(str::to_owned);
     for service in names.map(|name| format!("qmgr/{name}")).chain(always) {
         health
             .set_service_status(service, ServingStatus::Serving)
             .await;
     }
     let admin = AdminService::new(server.clone(), Callers::Administrators);
-    let routes = with_administration(application_routes(security, replication), &admin)
+    let routes = with_administration(application_routes(security, replication, receipts), &admin)
         .add_service(ChannelService::server(security, replication))
         .add_service(UpgradesService::server(&admin))
         .add_service(ClusterServer::new(ClusterService(admin)));
     let routes = security::guard(security, routes)
         .add_service(health_service)
         .add_service(BalancingService::server(server.queue_managers()))
-        .add_service(DiscoveryService::server(replication));
+        .add_service(DiscoveryService::server(relays));
     (health, routes)
 }

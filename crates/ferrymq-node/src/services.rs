@@ -2,4 +2,3 @@
 
 pub(crate) mod channel;
 pub(crate) mod discovery;
-pub(crate) mod load_balancer;

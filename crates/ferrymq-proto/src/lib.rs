@@ -61,6 +61,11 @@ mod generated {
             tonic::include_proto!("ferrymq.member.v1");
         }
     }
+    pub mod queues {
+        pub mod v1 {
+            tonic::include_proto!("ferrymq.queues.v1");
+        }
+    }
     pub mod raft {
         pub mod v1 {
             tonic::include_proto!("ferrymq.raft.v1");
@@ -87,6 +92,7 @@ pub use generated::admin::v1 as admin_v1;
 pub use generated::channel::v1 as channel_v1;
 pub use generated::gossip::v1 as gossip_v1;
 pub use generated::member::v1 as member_v1;
+pub use generated::queues::v1 as queues_v1;
 pub use generated::raft::v1 as raft_v1;
 pub use generated::replica::v1 as replica_v1;
 pub use generated::storage::v1 as storage_v1;

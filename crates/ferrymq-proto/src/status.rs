@@ -4,11 +4,15 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use ferrymq_types::ReasonCode;
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 /// The domain of our error details.
 pub const DOMAIN: &str = "ferrymq.dev";
+
+/// The trailer that has the reason code of a failed call, for clients that decode no details.
+pub const REASON_KEY: &str = "ferrymq-reason";
 
 /// The descriptors of `google.rpc`, with which reflection clients decode the error details.
 pub const ERROR_DESCRIPTOR_SET: &[u8] = tonic_types::pb::FILE_DESCRIPTOR_SET;
@@ -49,16 +53,29 @@ impl CallError {
     /// The status to send.
     #[must_use]
     pub fn to_status(&self) -> Status {
-        self.status_with(None)
+        self.status_with(code(self.reason), None)
     }
 
     /// As [`CallError::to_status`], with reason code and object in the message too, for clients that do not decode details.
     #[must_use]
     pub fn to_descriptive_status(&self) -> Status {
-        self.status_with(Some(self.to_string()))
+        self.status_with(code(self.reason), Some(self.to_string()))
     }
 
-    fn status_with(&self, description: Option<String>) -> Status {
+    /// As [`CallError::to_descriptive_status`], for the `Queues` service. Its calls can be repeated, so every outage is `UNAVAILABLE`.
+    #[must_use]
+    pub fn to_queues_status(&self) -> Status {
+        let code = match self.reason {
+            ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::HOME_NOT_AVAILABLE => {
+                Code::Unavailable
+            }
+            ReasonCode::UOW_NOT_AVAILABLE => Code::FailedPrecondition,
+            reason => code(reason),
+        };
+        self.status_with(code, Some(self.to_string()))
+    }
+
+    fn status_with(&self, code: Code, description: Option<String>) -> Status {
         let reason = self.reason;
         let mut metadata = HashMap::from([
             ("mqcc".to_owned(), "2".to_owned()),
@@ -80,15 +97,18 @@ impl CallError {
             .map_or_else(|| reason.get().to_string(), str::to_owned);
         let mut details = ErrorDetails::with_error_info(name, DOMAIN, metadata);
         if matches!(
-            code(reason),
+            code,
             Code::Unavailable | Code::Aborted | Code::ResourceExhausted
         ) {
             details.set_retry_info(Some(Duration::from_secs(1)));
         }
-        Status::with_error_details(
-            code(reason),
+        let mut trailers = MetadataMap::new();
+        trailers.insert(REASON_KEY, reason.get().into());
+        Status::with_error_details_and_metadata(
+            code,
             description.unwrap_or_else(|| self.text.clone()),
             details,
+            trailers,
         )
     }
 

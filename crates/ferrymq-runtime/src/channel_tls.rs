@@ -50,6 +50,18 @@ pub fn adapt_handshake(
     options: &mut HandshakeOptions,
 ) {
     if let Some(hint) = hint {
+        if let Some(name) = &hint.queue_manager
+            && all.iter().all(|objects| objects.attributes.name != *name)
+        {
+            // The client is relayed, and its channel is checked against this handshake.
+            all.extend(
+                host.metadata()
+                    .definitions()
+                    .queue_managers
+                    .get(name)
+                    .cloned(),
+            );
+        }
         all.retain(|objects| {
             hint.queue_manager
                 .as_ref()

@@ -125,7 +125,8 @@ impl Network {
         }
     }
 
-    fn prepare(&self, member: &Member) -> Result<(Target, ClientTls), BoxError> {
+    /// The peer listener of a node, and the TLS settings that recognise it.
+    pub fn prepare(&self, member: &Member) -> Result<(Target, ClientTls), BoxError> {
         let tls = self.connections.tls().ok_or("[tls] is missing")?;
         let rule = match self.known(member)? {
             Known::Joined(pattern) => ServerRule::Name(pattern),
@@ -137,7 +138,7 @@ impl Network {
     }
 
     /// Whether the caller is one of the nodes: for what nodes ask of each other beside Raft.
-    pub(crate) fn is_a_node(&self, nodes: &[Member], peer: Option<&PeerInfo>) -> bool {
+    pub fn is_a_node(&self, nodes: &[Member], peer: Option<&PeerInfo>) -> bool {
         certificate(peer).is_ok_and(|certificate| {
             nodes.iter().any(|node| {
                 self.known(node)

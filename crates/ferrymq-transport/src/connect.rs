@@ -1,5 +1,6 @@
 //! Opening connections: one per call, owned by its caller, never reconnected behind his back.
 
+mod relay;
 mod socket;
 
 use std::fmt;
@@ -16,6 +17,7 @@ use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ClientConnection};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::sync::watch;
@@ -33,6 +35,8 @@ use crate::limits::{
 };
 use crate::peer::{Disconnect, PeerInfo, Stream};
 use crate::registry::{ConnectionRegistry, Registration};
+pub(crate) use relay::RELAY;
+pub use relay::open_relay;
 use socket::ClientIo;
 
 /// The first byte of an HTTP/2 server: the high byte of the length of its SETTINGS frame.
@@ -378,7 +382,7 @@ fn establish<'a>(
         let stream: Box<dyn Stream> = match tls {
             None => Box::new(tcp),
             Some(tls) => {
-                let stream = shake_hands(target, tcp, tls).await?;
+                let stream = shake_hands(target, tcp, tls.config()).await?;
                 let session = stream.get_ref().1;
                 server.certificate = session
                     .peer_certificates()
@@ -391,10 +395,7 @@ fn establish<'a>(
                 registered = registry.map(|registry| {
                     let mut peer =
                         PeerInfo::new(address, server.local_address, CancellationToken::new());
-                    peer.tls = true;
-                    peer.certificate.clone_from(&server.certificate);
-                    peer.chain = session.peer_certificates().unwrap_or_default().into();
-                    peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
+                    note_server(&mut peer, session, tls);
                     logged_as = Some(peer.clone());
                     (
                         Disconnect::of(&peer),
@@ -408,6 +409,15 @@ fn establish<'a>(
             Box::new(Keepalive::client(stream, meter, heartbeat_timeout).logged_as(logged_as));
         Connection::over(stream, registered, &target.to_string(), server).await
     })
+}
+
+/// Records a server's certificate, so that it can be checked again.
+fn note_server(peer: &mut PeerInfo, session: &ClientConnection, tls: &ClientTls) {
+    peer.tls = true;
+    peer.chain = session.peer_certificates().unwrap_or_default().into();
+    let leaf = peer.chain.first();
+    peer.certificate = leaf.and_then(|it| PeerCertificate::from_der(it).ok().map(Arc::new));
+    peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
 }
 
 /// The first address that accepts.
@@ -478,7 +488,7 @@ async fn open_socket(address: SocketAddr) -> io::Result<TcpStream> {
 async fn shake_hands(
     target: &Target,
     tcp: Metered<TcpStream>,
-    tls: &ClientTls,
+    config: Arc<ClientConfig>,
 ) -> Result<TlsStream<Metered<TcpStream>>, ConnectError> {
     let name = target.to_string();
     let server_name =
@@ -486,11 +496,11 @@ async fn shake_hands(
             target: name.clone(),
             source: io::Error::new(io::ErrorKind::InvalidInput, "not a host name"),
         })?;
-    let stream = TlsConnector::from(tls.config())
+    let stream = TlsConnector::from(config)
         .connect(server_name, tcp)
         .await
         .map_err(|error| ConnectError::from_io(&name, error, true))?;
-    if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+    if !matches!(stream.get_ref().1.alpn_protocol(), Some(b"h2" | RELAY)) {
         return Err(ConnectError::Tls {
             target: name,
             source: TlsFault::NoHttp2,

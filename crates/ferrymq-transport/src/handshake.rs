@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, PeerRole, TlsReloader};
+use rustls::pki_types::CertificateDer;
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -20,7 +21,7 @@ use crate::socket::Accepted;
 const TLS_FIRST_BYTE: u8 = 0x16;
 
 /// The ALPN identifier by which a TLS client asks for AMQP.
-const AMQP: &[u8] = b"amqp";
+pub(crate) const AMQP: &[u8] = b"amqp";
 
 /// A plain-text client that is silent for so long is taken for an HTTP client, which may wait for the server to speak first.
 const FIRST_BYTE_WAIT: Duration = Duration::from_secs(3);
@@ -28,15 +29,15 @@ const FIRST_BYTE_WAIT: Duration = Duration::from_secs(3);
 /// A connection after its handshake.
 pub(crate) struct Established {
     pub(crate) stream: Box<dyn Stream>,
-    /// The peer has chosen AMQP on a listener that [offers](Handshake::offers_amqp) it.
-    pub(crate) is_amqp: bool,
+    /// The peer has chosen the listener's [other protocol](Handshake::other_protocol).
+    pub(crate) is_other: bool,
 }
 
 impl Established {
-    fn new(stream: impl Stream + 'static, is_amqp: bool) -> Self {
+    fn new(stream: impl Stream + 'static, is_other: bool) -> Self {
         Self {
             stream: Box::new(stream),
-            is_amqp,
+            is_other,
         }
     }
 }
@@ -48,8 +49,8 @@ pub(crate) struct Handshake {
     pub(crate) security: ListenerSecurity,
     pub(crate) options: HandshakeOptions,
     pub(crate) accepts_plain_text: bool,
-    /// Beside HTTP.
-    pub(crate) offers_amqp: bool,
+    /// The ALPN identifier of what is served beside HTTP.
+    pub(crate) other_protocol: Option<&'static [u8]>,
     pub(crate) channel_lookup: Option<Box<ChannelLookup>>,
 }
 
@@ -59,7 +60,7 @@ impl Handshake {
             security,
             options: HandshakeOptions::default(),
             accepts_plain_text: false,
-            offers_amqp: false,
+            other_protocol: None,
             channel_lookup: None,
         }
     }
@@ -86,7 +87,7 @@ impl Handshake {
             info.is_own_user = crate::socket_owner::is_own_user(info.address, local)
                 .inspect_err(|error| tracing::warn!(%error, "cannot ask the kernel for the user of a loopback connection, so it is no administrator; allow AF_NETLINK sockets, or use TLS"))
                 .unwrap_or(false);
-            let is_amqp = self.offers_amqp && begins_amqp(&tcp).await;
+            let is_amqp = self.other_protocol == Some(AMQP) && begins_amqp(&tcp).await;
             return Ok(Some(Established::new(info.meter.attach(tcp), is_amqp)));
         };
         let mut first = [0];
@@ -116,34 +117,46 @@ impl Handshake {
                 lookup(ChannelHint::of(&hello), &mut options);
             }
             let (mut config, label) = identity.server_config_for(&hello, options);
-            if self.offers_amqp {
-                Arc::make_mut(&mut config)
-                    .alpn_protocols
-                    .push(AMQP.to_vec());
+            if let Some(protocol) = self.other_protocol {
+                let protocols = &mut Arc::make_mut(&mut config).alpn_protocols;
+                protocols.insert(0, protocol.to_vec());
             }
             info.certificate_label = label.map(Arc::from);
             config
         };
         let stream = start.into_stream(config).await.map_err(tls_cause)?;
         let session = stream.get_ref().1;
-        let is_amqp = session.alpn_protocol() == Some(AMQP);
-        if !self.options.http1 && !is_amqp && session.alpn_protocol() != Some(b"h2") {
+        let is_other =
+            self.other_protocol.is_some() && session.alpn_protocol() == self.other_protocol;
+        if !self.options.http1 && !is_other && session.alpn_protocol() != Some(b"h2") {
             return Err(RefusalCause::Tls(TlsFault::NoHttp2));
         }
-        if let Some(chain) = session.peer_certificates()
-            && let Some(leaf) = chain.first()
-        {
-            let certificate = PeerCertificate::from_der(leaf).map_err(RefusalCause::Certificate)?;
-            info.certificate = Some(Arc::new(certificate));
-            info.scope = Arc::new(reloader.current().scope_of(PeerRole::Client, chain));
-            info.chain = chain.iter().map(|der| der.clone().into_owned()).collect();
-        }
-        info.tls = true;
+        note_chain(
+            info,
+            reloader,
+            session.peer_certificates().unwrap_or_default(),
+        )?;
         info.cipher_suite = session
             .negotiated_cipher_suite()
             .and_then(|suite| suite.suite().as_str());
-        Ok(Established::new(stream, is_amqp))
+        Ok(Established::new(stream, is_other))
     }
+}
+
+/// Records that a client uses TLS, with this verified chain or none.
+pub(crate) fn note_chain(
+    info: &mut PeerInfo,
+    reloader: &TlsReloader,
+    chain: &[CertificateDer<'_>],
+) -> Result<(), RefusalCause> {
+    info.tls = true;
+    if let Some(leaf) = chain.first() {
+        let certificate = PeerCertificate::from_der(leaf).map_err(RefusalCause::Certificate)?;
+        info.certificate = Some(Arc::new(certificate));
+        info.scope = Arc::new(reloader.current().scope_of(PeerRole::Client, chain));
+        info.chain = chain.iter().map(|der| der.clone().into_owned()).collect();
+    }
+    Ok(())
 }
 
 /// AMQP begins with its name, and HTTP/2 with `PRI`.

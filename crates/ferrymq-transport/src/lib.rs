@@ -21,13 +21,14 @@ mod socket_owner;
 
 pub use activity::Activity;
 pub use condition::Condition;
-pub use connect::{Connection, ServerInfo, Target, TargetError, connect};
+pub use connect::{Connection, ServerInfo, Target, TargetError, connect, open_relay};
 pub use error::{ConnectError, ListenError, TlsFault};
 pub use limits::*;
 pub use listener::{
-    Listener, ListenerHandle, ListenerSecurity, ListenerStats, Refusal, RefusalCause, ServeAmqp,
-    StopError,
+    Arriving, Inlet, Listener, ListenerHandle, ListenerSecurity, ListenerStats, Refusal,
+    RefusalCause, RelayedClient, ServeStream, StopError,
 };
-pub use peer::{PeerInfo, PeerIo};
+pub use peer::{PeerInfo, PeerIo, Relayed};
 pub use registry::{ConnectionRegistry, OpenConnection};
 pub use request_memory::{MemoryGate, gate_request_memory};
+pub use slots::Slot;

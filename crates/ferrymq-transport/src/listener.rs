@@ -1,5 +1,7 @@
 //! Listeners: accept, shake hands within a deadline, count, and hand over to tonic.
 
+mod inlet;
+
 use std::collections::VecDeque;
 use std::fmt;
 use std::io;
@@ -18,14 +20,16 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Router;
 
+use crate::connect::RELAY;
 use crate::error::{ListenError, TlsFault};
-use crate::handshake::{Established, Handshake};
+use crate::handshake::{AMQP, Established, Handshake};
 use crate::keepalive::Keepalive;
 use crate::limits::{ACCEPT_PAUSE, CONNECTIONS_PER_ADDRESS_MAX, HTTP1_IDLE_TIMEOUT, ServerLimits};
-use crate::peer::{PeerInfo, PeerIo};
+use crate::peer::{PeerInfo, PeerIo, Stream};
 use crate::registry::ConnectionRegistry;
 use crate::slots::{LimitReached, Slot, Slots};
 use crate::socket::{Accepted, Socket, UNIX_ADDRESS};
+pub use inlet::{Arriving, Inlet, RelayedClient};
 
 /// Connections that are ready and wait for the server to take them.
 const READY_MAX: usize = 64;
@@ -135,11 +139,11 @@ struct Shared {
 struct Ready {
     /// `None` if the listener serves AMQP only.
     http: Option<mpsc::Sender<io::Result<PeerIo>>>,
-    amqp: mpsc::Sender<PeerIo>,
+    other: mpsc::Sender<PeerIo>,
 }
 
-/// Serves one AMQP connection. It keeps its own deadlines, and should end when its token is cancelled; after the grace period it is dropped.
-pub type ServeAmqp = Box<dyn Fn(PeerIo, CancellationToken) -> BoxFuture<'static, ()> + Send>;
+/// Serves one connection that does not speak HTTP. It keeps its own deadlines, and should end when its token is cancelled; after the grace period it is dropped.
+pub type ServeStream = Box<dyn Fn(PeerIo, CancellationToken) -> BoxFuture<'static, ()> + Send>;
 
 impl fmt::Debug for Listener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -282,60 +286,74 @@ impl Listener {
     /// Serves AMQP, with a task for each connection. Beside a `router`, AMQP clients are known by the ALPN identifier `amqp`, or
     /// without TLS by their first byte.
     #[must_use]
-    pub fn start_amqp(mut self, serve: ServeAmqp, router: Option<Router>) -> ListenerHandle {
+    pub fn start_amqp(mut self, serve: ServeStream, router: Option<Router>) -> ListenerHandle {
         match router {
-            Some(_) => self.shared.handshake.offers_amqp = true,
+            Some(_) => self.shared.handshake.other_protocol = Some(AMQP),
             // Stock clients offer no ALPN.
             None => self = self.with_http1(),
         }
         self.spawn(router, Some(serve))
     }
 
-    fn spawn(self, router: Option<Router>, amqp: Option<ServeAmqp>) -> ListenerHandle {
-        let shutdown = self.shared.shutdown.clone();
+    /// Serves `router`, and beside it the relays of other nodes.
+    #[must_use]
+    pub fn start_with_relays(mut self, serve: ServeStream, router: Router) -> ListenerHandle {
+        self.shared.handshake.other_protocol = Some(RELAY);
+        self.spawn(Some(router), Some(serve))
+    }
+
+    fn spawn(self, router: Option<Router>, other: Option<ServeStream>) -> ListenerHandle {
+        let shared = Arc::new(self.shared);
+        let (to_http, for_http) = mpsc::channel(READY_MAX);
+        let (to_other, for_other) = mpsc::channel(READY_MAX);
+        let ready = Ready {
+            http: router.is_some().then_some(to_http),
+            other: to_other,
+        };
+        let inlet = Inlet::new(shared.clone(), &ready, self.local_addr);
+        let (http, other) = (router.zip(Some(for_http)), other.zip(Some(for_other)));
+        let serving = Self::serve(self.socket, shared.clone(), ready, http, other);
         ListenerHandle {
             local_addr: self.local_addr,
-            stats: self.stats(),
-            shutdown: shutdown.clone(),
-            cut: self.shared.cut.clone(),
-            task: Some(tokio::spawn(self.serve(router, amqp, shutdown))),
+            stats: shared.stats.clone(),
+            shutdown: shared.shutdown.clone(),
+            cut: shared.cut.clone(),
+            inlet,
+            task: Some(tokio::spawn(serving)),
         }
     }
 
     /// Serves until `shutdown` is cancelled. Then it refuses new connections, asks the peers to finish, and ends what is still open
     /// after the grace period. Dropping the future ends every connection at once.
     async fn serve(
-        self,
-        router: Option<Router>,
-        amqp: Option<ServeAmqp>,
-        shutdown: CancellationToken,
+        socket: Socket,
+        shared: Arc<Shared>,
+        ready: Ready,
+        http: Option<(Router, mpsc::Receiver<io::Result<PeerIo>>)>,
+        other: Option<(ServeStream, mpsc::Receiver<PeerIo>)>,
     ) -> Result<(), tonic::transport::Error> {
-        let Self { socket, shared, .. } = self;
-        let (to_http, for_http) = mpsc::channel(READY_MAX);
-        let (to_amqp, for_amqp) = mpsc::channel(READY_MAX);
-        let ready = Ready {
-            http: router.is_some().then_some(to_http),
-            amqp: to_amqp,
-        };
+        let shutdown = shared.shutdown.clone();
         let (cut, grace) = (shared.cut.clone(), shared.limits.shutdown_grace);
         let _cut_at_the_end = cut.clone().drop_guard();
         // Also when tonic ends early, accepting ends with it.
         let stop = shutdown.child_token();
-        let accept = accept_loop(socket, Arc::new(shared), ready, stop.clone());
+        let accept = accept_loop(socket, shared, ready, stop.clone());
         let http = async {
-            let Some(router) = router else { return Ok(()) };
+            let Some((router, for_http)) = http else {
+                return Ok(());
+            };
             let _stop_at_the_end = stop.clone().drop_guard();
             let incoming = ReceiverStream::new(for_http);
             router
                 .serve_with_incoming_shutdown(incoming, stop.cancelled())
                 .await
         };
-        let amqp = async {
-            if let Some(serve) = amqp {
-                serve_amqp(for_amqp, serve, shutdown.clone(), grace).await;
+        let other = async {
+            if let Some((serve, incoming)) = other {
+                serve_streams(incoming, serve, shutdown.clone(), grace).await;
             }
         };
-        let mut all = Box::pin(async { tokio::join!(accept, http, amqp).1 });
+        let mut all = Box::pin(async { tokio::join!(accept, http, other).1 });
         let end_of_grace = async {
             shutdown.cancelled().await;
             sleep(grace).await;
@@ -357,6 +375,7 @@ pub struct ListenerHandle {
     stats: Arc<ListenerStats>,
     shutdown: CancellationToken,
     cut: CancellationToken,
+    inlet: Inlet,
     task: Option<JoinHandle<Result<(), tonic::transport::Error>>>,
 }
 
@@ -384,6 +403,12 @@ impl ListenerHandle {
         &self.stats
     }
 
+    /// Its entrance for relayed connections.
+    #[must_use]
+    pub fn inlet(&self) -> Inlet {
+        self.inlet.clone()
+    }
+
     /// Refuses new connections, lets open calls finish within the grace period, and waits for the end.
     ///
     /// # Errors
@@ -409,9 +434,9 @@ impl Drop for ListenerHandle {
 }
 
 /// Runs a task for each connection until no more come, and then for the grace period.
-async fn serve_amqp(
+async fn serve_streams(
     mut incoming: mpsc::Receiver<PeerIo>,
-    serve: ServeAmqp,
+    serve: ServeStream,
     shutdown: CancellationToken,
     grace: Duration,
 ) {
@@ -499,20 +524,32 @@ async fn establish(
     let refused = |cause| Refusal { address, cause };
     let deadline = shared.limits.handshake_deadline;
     let mut info = PeerInfo::new(address, None, shared.cut.child_token());
-    let Established { stream, is_amqp } =
+    let Established { stream, is_other } =
         match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
             Ok(Ok(Some(established))) => established,
             Ok(Ok(None)) => return Ok(()),
             Ok(Err(cause)) => return Err(refused(cause)),
             Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
         };
+    hand_over(&shared, ready, (stream, is_other), info, slot).await;
+    Ok(())
+}
+
+/// Passes a connection whose peer is known to its server.
+async fn hand_over(
+    shared: &Shared,
+    ready: Ready,
+    (stream, is_other): (Box<dyn Stream>, bool),
+    info: PeerInfo,
+    slot: Slot,
+) {
     let registration = shared.registry.register(PeerRole::Client, info.clone());
     let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
-    let Some(http) = ready.http.filter(|_| !is_amqp) else {
+    let Some(http) = ready.http.filter(|_| !is_other) else {
         let io = PeerIo::new(stream, info, slot, registration);
         // The receivers are gone only when the listener stops, and then this connection is too late.
-        drop(ready.amqp.send(io).await);
-        return Ok(());
+        drop(ready.other.send(io).await);
+        return;
     };
     // A browser that vanishes is not worth a warning.
     let logged_as = idle_timeout.is_none().then(|| info.clone());
@@ -524,7 +561,6 @@ async fn establish(
         io.linger_after(shared.shutdown.clone());
     }
     drop(http.send(Ok(io)).await);
-    Ok(())
 }
 
 /// Counts and reports refusals, and keeps a flood of them from flooding the log.

@@ -11,10 +11,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use ferrymq_tls::{CipherSpec, PeerCertificate, TrustScope};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
 use crate::activity::Activity;
@@ -48,12 +49,31 @@ pub struct PeerInfo {
     pub os_user_id: Option<u32>,
     /// On a listener without TLS: the kernel has shown that the peer's socket belongs to the user of this process.
     pub is_own_user: bool,
+    /// Set if another node has accepted the connection. The other fields then describe the client, not that node.
+    pub relayed: Option<Arc<Relayed>>,
+    state: Arc<Mutex<http::Extensions>>,
     pub(crate) incomplete_bytes: Arc<AtomicUsize>,
     pub(crate) meter: Arc<Meter>,
     activity: Activity,
     application: Arc<OnceLock<String>>,
     conditions: Arc<Conditions>,
     cut: CancellationToken,
+}
+
+/// What the entry node says about a relayed connection.
+pub struct Relayed {
+    /// The queue manager that it has chosen.
+    pub queue_manager: String,
+    /// The credentials that an AMQP client gave it, in the form of an `Authorization` header.
+    pub authorization: Option<String>,
+    /// Cancelled when it stops. The connection should then end as at a stop of this node.
+    pub entry_stops: CancellationToken,
+}
+
+impl fmt::Debug for Relayed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Relayed").field(&self.queue_manager).finish()
+    }
 }
 
 impl PeerInfo {
@@ -75,6 +95,8 @@ impl PeerInfo {
             certificate_label: None,
             os_user_id: None,
             is_own_user: false,
+            relayed: None,
+            state: Arc::default(),
             incomplete_bytes: Arc::default(),
             meter: Arc::default(),
             activity: Activity::default(),
@@ -82,6 +104,12 @@ impl PeerInfo {
             conditions: Arc::default(),
             cut,
         }
+    }
+
+    /// The connection's value of this type, which its calls share and which is dropped with it.
+    #[must_use]
+    pub fn state<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        Arc::clone(self.state.lock().get_or_insert_default::<Arc<T>>())
     }
 
     /// Names the application at the other end, for the log. The first name stays.
@@ -198,7 +226,8 @@ pub struct PeerIo {
     idle: Option<(Duration, Pin<Box<Sleep>>)>,
     lingers_after: Option<CancellationToken>,
     is_shut_down: bool,
-    _slot: Slot,
+    slot: Option<Slot>,
+    disconnects_on_drop: Option<DropGuard>,
     _registration: Registration,
 }
 
@@ -223,7 +252,8 @@ impl PeerIo {
             idle: None,
             lingers_after: None,
             is_shut_down: false,
-            _slot: slot,
+            slot: Some(slot),
+            disconnects_on_drop: None,
             _registration: registration,
         }
     }
@@ -232,6 +262,17 @@ impl PeerIo {
         self.preface = Some((PREFACE_BYTES, Box::pin(sleep(preface))));
         self.idle = idle.map(|timeout| (timeout, Box::pin(sleep(timeout))));
         self
+    }
+
+    /// Makes [`PeerInfo::is_disconnected`] true however the connection ends.
+    pub(crate) fn disconnecting_on_drop(mut self) -> Self {
+        self.disconnects_on_drop = Some(self.info.cut.clone().drop_guard());
+        self
+    }
+
+    /// Stops counting the connection for its listener.
+    pub(crate) fn release_slot(&mut self) {
+        self.slot = None;
     }
 
     /// Once `stop` is cancelled, a shutdown waits until the peer closes too, or the connection is cut.

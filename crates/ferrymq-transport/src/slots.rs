@@ -21,7 +21,7 @@ pub(crate) struct Slots {
 
 /// Counts one connection until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Slot {
+pub struct Slot {
     slots: Arc<Slots>,
     address: IpAddr,
 }

@@ -10,6 +10,7 @@ use prost::Message;
 use tonic::Status;
 use tonic_prost::ProstCodec;
 
+use crate::queues_api::{receive_request, send_request};
 use crate::identity::support::{Caller, PASSWORD, add_user, one_node, reason, run, start};
 
 /// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, anonymous (`-`), or
@@ -24,6 +25,10 @@ const TABLE: &[(&str, &str)] = &[
     ("Messaging/GetChannelTable", "ARDUT"),
     ("Messaging/Handshake", "ARDUT"),
     ("Messaging/ResolveUnitOfWork", "ARDUT"),
+    ("Queues/Send", "AT"),
+    ("Queues/Receive", "AT"),
+    ("Queues/Ack", "ARDUT"),
+    ("Queues/Nack", "ARDUT"),
     ("Monitor/GetStatus", "ARDUT"),
     ("Monitor/ListSchedules", "ARDU"),
     ("Monitor/ListConnections", "ARDU"),
@@ -238,6 +243,8 @@ async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
         "Run" | "Serve" | "Ping" => return Box::pin(is_partner(caller, path)).await,
         "Put" => call(caller, path, put_to("Q", "x")).await,
         "Get" => call(caller, path, get_from("Q")).await,
+        "Send" => call(caller, path, send_request("roles", "Q", "x")).await,
+        "Receive" => call(caller, path, receive_request("Q", 0)).await,
         "Browse" => {
             call(
                 caller,

@@ -71,11 +71,11 @@ enum Route {
 const ROUTES: &[(Route, &str)] = &[
     (
         Route::Put,
-        "Messaging/Put SessionCall/put SessionCall/chunk SessionCall/open",
+        "Messaging/Put Queues/Send Queues/Ack SessionCall/put SessionCall/chunk SessionCall/open",
     ),
     (
         Route::Get,
-        "Messaging/Get Messaging/Browse SessionCall/get SessionCall/browse SessionCall/consume",
+        "Messaging/Get Queues/Receive Messaging/Browse SessionCall/get SessionCall/browse SessionCall/consume",
     ),
     (Route::Alias, ""),
     (Route::Channel, "Channel/Run Channel/Serve"),
@@ -113,7 +113,7 @@ const ROUTES: &[(Route, &str)] = &[
 ];
 
 /// Calls that neither name a queue for a message nor return one.
-const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/Session Messaging/GetUnitOfWork \
+const NO_ROUTE: &str = "Queues/Nack Messaging/Handshake Messaging/GetChannelTable Messaging/Session Messaging/GetUnitOfWork \
     Messaging/ResolveUnitOfWork Channel/Ping Admin/ListMembers Admin/ExportDefinitions Admin/GetAutoconfig Admin/DescribeBackup \
     Admin/ListBackups Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog \
     Dlq/PreviewDefinition Dlq/CountCauses Dlq/SearchLog Dlq/ListRuleHits SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \

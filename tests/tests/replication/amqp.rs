@@ -1,9 +1,9 @@
-//! AMQP clients find the active replica.
+//! AMQP clients reach the active replica.
 
 use std::process::Stdio;
 
 use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
+use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::wait::eventually;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -32,39 +32,15 @@ fn open(rhea: &StockClient, group: &Group, number: usize) -> Result<Value, Strin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_standby_names_the_active_listener_and_lists_no_derived_address() {
+async fn every_node_serves_a_stock_client_and_lists_no_derived_address() {
     let Some(rhea) = StockClient::find(Library::Rhea) else {
         return;
     };
     let group = start(STEADY, |_, _| String::new()).await;
-    let (active, _) = group.active().await;
-    let refusal = open(&rhea, &group, group.others(active)[0]).unwrap_err();
-    let address = group.nodes.amqp_address(active);
-    for part in [
-        "amqp:connection:forced: 2543",
-        &format!(r#""network-host":"{}""#, address.ip()),
-        &format!(r#""port":{}"#, address.port()),
-        r#""hostname":"QM1""#,
-    ] {
-        assert!(refusal.contains(part), "{part}: {refusal}");
+    for number in 1..=3 {
+        let properties = open(&rhea, &group, number).unwrap();
+        assert_eq!(properties["failover-server-list"], Value::Null);
     }
-    let properties = open(&rhea, &group, active).unwrap();
-    assert_eq!(properties["failover-server-list"], Value::Null);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_standby_behind_a_load_balancer_names_no_address() {
-    let Some(rhea) = StockClient::find(Library::Rhea) else {
-        return;
-    };
-    let balancer = private_address();
-    let group = start(STEADY, |_, _| format!("load_balancers = ['{balancer}']")).await;
-    let standby = group.others(group.active().await.0)[0];
-    let refusal = open(&rhea, &group, standby).unwrap_err();
-    assert!(
-        refusal.starts_with("amqp:connection:forced: 2543"),
-        "{refusal}"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

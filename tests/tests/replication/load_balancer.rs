@@ -16,8 +16,7 @@ async fn behind_a_balancer() -> (Nodes, SocketAddr) {
     let (nodes, address) = (Nodes::prepare(3, true).await, private_address());
     for number in 1..=3 {
         let unreachable = private_address();
-        let advertise =
-            format!("[advertise]\naddress = '{unreachable}'\nload_balancers = ['{address}']");
+        let advertise = format!("[advertise]\naddress = '{unreachable}'");
         nodes.configure(number, "sessions", &advertise);
     }
     let backends = [1, 2, 3].map(|n| nodes.address(n).to_string());
@@ -55,7 +54,6 @@ async fn exchange(mut group: Group, balancer: SocketAddr, fault: impl AsyncFn(&m
         .mqsc("DEFINE QLOCAL(PYTHON) DEFPSIST(YES) REPLACE")
         .await;
     let options = options(&group.nodes, balancer);
-    // The second connection begins at a wrong node, because the first ended at the right one.
     let producer = Box::pin(Connection::connect(options.clone())).await;
     let consumer = Box::pin(Connection::connect(options.clone())).await;
     let (producer, consumer) = (producer.expect("connect"), consumer.expect("connect"));
@@ -117,7 +115,7 @@ async fn clients_find_a_single_copy_through_one_load_balancer() {
     let (nodes, balancer) = behind_a_balancer().await;
     let group = Group::start_on(nodes).await;
     for number in [2, 3] {
-        // The node knows QM1, and answers a client that has chosen it as before.
+        // The node knows QM1, and refuses a client that asks for a redirect.
         group.mqsc_on(number, "DISPLAY QLOCAL(Q)").await;
         let direct: Client = group.client(number).await;
         let refusal = direct.handshake().await.unwrap_err();

@@ -14,6 +14,7 @@ mod manual;
 mod names;
 mod operations;
 mod readiness;
+mod relay;
 mod repair;
 mod sick_leader;
 mod site;

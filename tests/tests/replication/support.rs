@@ -212,11 +212,11 @@ impl Group {
         self.up.iter().copied().filter(|n| *n != number).collect()
     }
 
-    /// An application's connection to `QM1` on one node, whatever its role.
+    /// An application's connection to `QM1` on one node, whatever its role. It is not relayed.
     pub(crate) async fn client(&self, number: usize) -> Client {
         let options = self.nodes.application(number);
         let connect = async || Client::connect(&options).await.map_err(|e| e.to_string());
-        self.after_faults(connect).await.with_queue_manager("QM1")
+        self.after_faults(connect).await.with_queue_manager("QM1").with_redirect(true)
     }
 
     /// The node that serves `QM1`, and a connection to it.

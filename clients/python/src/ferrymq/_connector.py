@@ -12,11 +12,10 @@ from ._endpoint import (
     Reconnect,
     UnixAddress,
     parse_addresses,
-    parse_connection_name,
     parse_mqserver,
     parse_url,
 )
-from ._replicas import find_active
+from ._replicas import MAY_HAVE_MOVED, find_active
 from ._retry import Deadline
 from ._session import Session
 from ._settings import Settings, setting
@@ -31,7 +30,6 @@ from .v1 import messaging_pb2 as pb
 
 _FAILOVER_SILENCE_SECONDS = 2.0
 _PINNED_SILENCE_SECONDS = 20.0
-_MAY_HAVE_MOVED = (Reason.STANDBY_Q_MGR, Reason.Q_MGR_NOT_AVAILABLE, Reason.Q_MGR_QUIESCING)
 _REPORTED_ADDRESSES_MAX = 10
 _LEARNED_MAX = 16
 _DEV_URL = "http://127.0.0.1:1414"
@@ -73,13 +71,20 @@ def is_movable(settings: Settings, channel: Channel) -> bool:
     return is_group and is_remote and reconnect_mode(settings, channel) == "yes"
 
 
-async def _admit_or_locate(transport: Transport, timeout: float) -> pb.Location | None:
+async def _admit_or_locate(
+    transport: Transport, timeout: float, *, has_alternatives: bool
+) -> pb.Location | None:
     """Return None if the client is admitted, or the location that a standby reports."""
     try:
         await transport.admit(timeout)
     except MQError as error:
+        if error.reason == Reason.Q_MGR_NAME_ERROR and not has_alternatives:
+            # A single copy may be on another node.
+            transport.accept_relay()
+            await transport.admit(timeout)
+            return None
         with contextlib.suppress(MQError):
-            if error.reason in _MAY_HAVE_MOVED and (location := await transport.locate(timeout)):
+            if error.reason in MAY_HAVE_MOVED and (location := await transport.locate(timeout)):
                 return location
         raise
     return None
@@ -232,7 +237,9 @@ class Connector:
         transport = await self._dial(channel, address, name, timeout, silence_max)
         with contextlib.ExitStack() as cleanup:
             cleanup.callback(transport.close)
-            location = await _admit_or_locate(transport, timeout)
+            location = await _admit_or_locate(
+                transport, timeout, has_alternatives=self._has_alternatives
+            )
             if transport.is_replicated and silence_max > self._short_silence():
                 # A replica can take over after all, so the connection needs the shorter heartbeat.
                 location = transport.identity.location
@@ -240,11 +247,7 @@ class Connector:
                 if active := await self._follow(channel, location, timeout):
                     return active
                 # By now the standby can tell whether the majority is lost.
-                try:
-                    await transport.admit(timeout)
-                except MQError as error:
-                    await self._diagnose(channel, location.queue_manager, error, timeout)
-                    raise
+                await transport.admit(timeout)
             cleanup.pop_all()
             return transport
 
@@ -267,18 +270,6 @@ class Connector:
         if asked in ("", "*"):
             return "*" if self._has_alternatives else ""
         return "" if required_name(asked) else asked
-
-    async def _diagnose(self, channel: Channel, name: str, error: MQError, timeout: float) -> None:
-        """Raise a standby's 2543 with the cause, if a connection to the active replica fails."""
-        active = parse_connection_name(error.object_name)
-        if error.reason != Reason.STANDBY_Q_MGR or not channel.cipher_spec or not active:
-            return
-        try:
-            timeout = min(timeout, _FAILOVER_SILENCE_SECONDS)
-            (await self._dial(channel, active[0], name, timeout, timeout)).close()
-        except MQError as cause:
-            text = f"connecting to the active replica failed: {cause}. {error.text}"
-            raise MQError(error.reason, text, error.object_name) from cause
 
     def _short_silence(self) -> float:
         return self.settings.heartbeat_timeout or _FAILOVER_SILENCE_SECONDS
@@ -351,7 +342,7 @@ def _take_winner(attempts: dict[Task[Transport], str]) -> Transport | None:
 
 def _connect_error(target: str, attempts: list[tuple[str, MQError]]) -> ConnectError:
     # A replica that answers says more than one that is down.
-    answered = (error.reason for _, error in attempts if error.reason in _MAY_HAVE_MOVED)
+    answered = (error.reason for _, error in attempts if error.reason in MAY_HAVE_MOVED)
     reason = attempts[-1][1].reason
     if reason == Reason.HOST_NOT_AVAILABLE:
         reason = next(answered, reason)

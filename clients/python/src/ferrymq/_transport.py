@@ -66,6 +66,7 @@ class Transport:
             "ferrymq-channel": channel.name,
             "ferrymq-queue-manager": name,
             "ferrymq-group": group,
+            "ferrymq-redirect": "true",
             "ferrymq-app-name": re.sub(r"[^ -~]", "?", settings.application)[:28].strip(),
             "ferrymq-receive-max": str(_RECEIVE_BYTES_MAX),
             "ferrymq-chunks": "false",
@@ -95,6 +96,10 @@ class Transport:
     @property
     def is_replicated(self) -> bool:
         return self.identity.HasField("location")
+
+    def accept_relay(self) -> None:
+        """Let a node that does not run the queue manager pass the calls on, and not refuse them."""
+        self._metadata["ferrymq-redirect"] = "false"
 
     async def admit(self, timeout: float) -> None:
         """Ask the queue manager to admit the client, and set `identity`."""

@@ -18,7 +18,7 @@ use crate::sasl::Exchange;
 use crate::session::Shared;
 use crate::terminus::selector_length;
 use crate::transactions::Transactions;
-use crate::wire::{Frame, Layer, Reader, Writer, decode};
+use crate::wire::{Frame, HEADER_LENGTH, Layer, Reader, Writer, decode};
 use crate::{
     Command, CommandError, Credentials, Ending, Error, Event, Fault, Limits, LinkId, Mechanism,
     OpenRequest, TransactionId, Verdict, open,
@@ -64,6 +64,8 @@ pub struct Connection {
     /// The peer seems to be built on Proton C, which names no product.
     is_proton: bool,
     shared: Shared,
+    /// The body of the peer's `open`, until it is answered.
+    peer_open: Bytes,
     /// For our `open`.
     properties: Vec<(&'static str, String)>,
 }
@@ -79,6 +81,7 @@ impl Connection {
             sasl: Exchange::new(mechanisms),
             timers: Timers::new(&limits, now),
             sessions: Sessions::default(),
+            peer_open: Bytes::new(),
             properties: Vec::new(),
             is_proton: false,
             shared: Shared {
@@ -107,6 +110,23 @@ impl Connection {
             self.timers.heard(now);
             self.reader.append(bytes);
         }
+    }
+
+    /// While [`Event::OpenRequested`] is unanswered: all input so far as a peer without SASL would have sent it, for another server.
+    #[must_use]
+    pub fn input_after_sasl(&self) -> Vec<u8> {
+        let size = self.peer_open.len().saturating_add(HEADER_LENGTH);
+        let size = u32::try_from(size).unwrap_or(u32::MAX).to_be_bytes();
+        // The data offset in words, the type and the channel.
+        let rest = [2, Layer::Amqp.frame_type(), 0, 0];
+        [
+            &Layer::Amqp.header()[..],
+            &size,
+            &rest,
+            &self.peer_open,
+            self.reader.unread(),
+        ]
+        .concat()
     }
 
     /// Bytes of the messages of which only some frames have arrived.
@@ -250,6 +270,7 @@ impl Connection {
                 },
                 Phase::OwnerOpen,
             ) => {
+                self.peer_open = Bytes::new();
                 let properties = std::mem::take(&mut self.properties);
                 let open = open::acceptance(container_id, &failover, properties, &shared.limits);
                 shared.writer.frame(0, &open);
@@ -417,7 +438,10 @@ impl Connection {
             return Ok(());
         }
         match performative {
-            Performative::Open(open) => self.on_open(open)?,
+            Performative::Open(open) => {
+                self.peer_open = frame.body.clone();
+                self.on_open(open)?;
+            }
             Performative::Begin(begin) => sessions.begin(channel, &begin, shared)?,
             Performative::Attach(attach) => sessions.attach(channel, attach, size, shared)?,
             Performative::Flow(flow) => sessions.on_channel(channel)?.on_flow(&flow, shared)?,

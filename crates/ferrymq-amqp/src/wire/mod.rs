@@ -10,7 +10,7 @@ pub(crate) use reader::{Frame, Reader, decode};
 pub(crate) use writer::Writer;
 
 /// Bytes of a protocol header, and of a frame header.
-const HEADER_LENGTH: usize = 8;
+pub(crate) const HEADER_LENGTH: usize = 8;
 
 /// The two layers of a connection. Each has its protocol header and its frame type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Layer {
         }
     }
 
-    const fn frame_type(self) -> u8 {
+    pub(crate) const fn frame_type(self) -> u8 {
         match self {
             Self::Sasl => 1,
             Self::Amqp => 0,

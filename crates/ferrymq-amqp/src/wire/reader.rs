@@ -25,6 +25,10 @@ impl Reader {
         self.buffer.extend_from_slice(bytes);
     }
 
+    pub(crate) fn unread(&self) -> &[u8] {
+        &self.buffer
+    }
+
     pub(crate) fn length(&self) -> usize {
         self.buffer.len()
     }

@@ -198,7 +198,13 @@ impl Connector {
             }
         }
         self.first(None, &|candidate| {
-            async move { self.dial(&candidate, name, None).await }.boxed()
+            async move {
+                Ok(self
+                    .dial(&candidate, name, None)
+                    .await?
+                    .with_redirect(false))
+            }
+            .boxed()
         })
         .await
     }
@@ -354,14 +360,30 @@ impl Connector {
         started: Instant,
     ) -> Result<Admitted, ClientError> {
         let after = self.options.connect_timeout;
-        let answer = timeout(after.saturating_sub(started.elapsed()), client.handshake()).await;
-        let identity = answer.map_err(|_| ConnectError::Timeout {
+        let handshake = async {
+            match client.handshake().await {
+                // A single copy may be on another node, and there is no other address to try.
+                Err(error)
+                    if error.reason() == ReasonCode::Q_MGR_NAME_ERROR
+                        && !candidate.has_alternatives =>
+                {
+                    let relayed = client.clone().with_redirect(false);
+                    relayed
+                        .handshake()
+                        .await
+                        .map(|identity| (relayed, identity))
+                }
+                answer => answer.map(|identity| (client.clone(), identity)),
+            }
+        };
+        let answer = timeout(after.saturating_sub(started.elapsed()), handshake.boxed()).await;
+        let (client, identity) = answer.map_err(|_| ConnectError::Timeout {
             target: client.address(),
             after,
         })??;
         Ok(Admitted {
             candidate: candidate.clone(),
-            client: client.clone().with_queue_manager(&identity.queue_manager),
+            client: client.with_queue_manager(&identity.queue_manager),
             identity,
         })
     }
@@ -411,7 +433,9 @@ impl Connector {
         };
         let introduction =
             Introduction::new(channel, options.application.as_deref()).of_group(group.as_deref());
-        let client = Client::over(transport, introduction, None).with_queue_manager(name);
+        let client = Client::over(transport, introduction, None)
+            .with_queue_manager(name)
+            .with_redirect(true);
         match &options.credentials {
             Some(credentials) => client
                 .with_credentials(credentials)

@@ -1,7 +1,7 @@
 //! Finding the active replica of a replicated queue manager.
 //!
 //! All replicas are asked at once, and each holds its answer until it takes over. So a dead node delays nothing, and the client
-//! learns of a takeover without polling.
+//! learns of a takeover without polling. If it cannot reach the active replica, a node at one of its own addresses relays it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,6 @@ use ferrymq_proto::v1::{HandshakeResponse, LocateRequest, Location};
 use ferrymq_transport::Target;
 use ferrymq_types::ReasonCode;
 
-use super::options::parse_connection_name;
 use super::{Candidate, ConnectionError, Connector, refusal};
 use crate::{Client, ClientError, ServerUrl};
 
@@ -24,8 +23,8 @@ const HOLD_MS: u32 = 10_000;
 /// The mean pause before an address is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The longest time spent on finding out why the active replica was not reached.
-const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
+/// How much longer the client tries for a direct connection than for a relayed one.
+const HEAD_START: Duration = Duration::from_millis(250);
 
 /// Addresses accepted from a node: five replicas and their replacements.
 const ADDRESSES_MAX: usize = 10;
@@ -77,7 +76,7 @@ impl Connector {
     pub async fn active_client(&self) -> Result<Client, ConnectionError> {
         let client = self.client().await?;
         if self
-            .location(&client)
+            .location(&client.clone().with_redirect(true))
             .await
             .is_none_or(|location| location.active)
         {
@@ -109,40 +108,10 @@ impl Connector {
         match self.follow(&candidate, &location).boxed().await {
             // By now the standby can tell whether the majority is lost.
             Err(error) if may_have_moved(&error) => {
-                match self.identify(&candidate, &client, Instant::now()).await {
-                    Err(error) => Err(self.diagnose(&candidate, &location, error).boxed().await),
-                    admitted => admitted,
-                }
+                self.identify(&candidate, &client, Instant::now()).await
             }
             result => result,
         }
-    }
-
-    /// Adds to a standby's 2543 why a connection to the active replica fails. The reason code stays, because a retry succeeds
-    /// once the queue manager moves back.
-    async fn diagnose(
-        &self,
-        via: &Candidate,
-        location: &Location,
-        mut error: ClientError,
-    ) -> ClientError {
-        if let ClientError::Refused(standby) = &mut error
-            && standby.reason == ReasonCode::STANDBY_Q_MGR
-            && via.url.is_secure()
-            && let Some(target) = standby.object.as_deref().and_then(parse_connection_name)
-        {
-            let active = via.at(target);
-            let dial = self.dial(&active, &location.queue_manager, None);
-            if let Ok(Err(cause)) = timeout(DIAGNOSIS_TIMEOUT, dial).await {
-                standby.text = format!(
-                    "connecting to the active replica failed with {}: {}. {}",
-                    cause.reason(),
-                    cause.with_causes(),
-                    standby.text
-                );
-            }
-        }
-        error
     }
 
     /// Waits for the connect timeout until a replica with at least the epoch of `location` admits the client.
@@ -183,21 +152,38 @@ impl Connector {
             min_epoch,
             ..LocateRequest::default()
         };
-        let replicas = via.replicas(location).into_iter();
-        select_all(replicas.map(|replica| self.takeover(replica, &request).boxed()))
+        let direct = via.replicas(location).into_iter().map(|it| (it, false));
+        let relayed = via.siblings.iter().map(|it| (via.at(it.clone()), true));
+        let all = direct.chain(relayed.filter(|_| via.url.is_secure()));
+        select_all(all.map(|(it, is_relayed)| self.takeover(it, &request, is_relayed).boxed()))
             .await
             .0
     }
 
-    async fn takeover(&self, replica: Candidate, request: &LocateRequest) -> (Candidate, Client) {
+    async fn takeover(
+        &self,
+        replica: Candidate,
+        request: &LocateRequest,
+        is_relayed: bool,
+    ) -> (Candidate, Client) {
         let heartbeat_timeout = self.heartbeat_timeout(&replica);
+        if is_relayed {
+            sleep(HEAD_START).await;
+        }
         loop {
             if let Ok(client) = self
                 .dial(&replica, &request.queue_manager, heartbeat_timeout)
                 .await
             {
+                let client = client.with_redirect(!is_relayed);
                 while let Ok(answer) = client.locate(request.clone()).await {
+                    // A standby may still name a node that has failed.
                     if answer.is_some_and(|found| found.active && found.epoch >= request.min_epoch)
+                        && !(is_relayed
+                            && client
+                                .handshake()
+                                .await
+                                .is_err_and(|it| may_have_moved(&it)))
                     {
                         return (replica, client);
                     }

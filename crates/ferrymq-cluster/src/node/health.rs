@@ -21,6 +21,9 @@ const FAILOVER_GRACE: Duration = Duration::from_secs(5);
 /// The name of the check that fails while a node can serve none of its queue managers.
 pub const SERVICE: &str = "service";
 
+/// The names in the gRPC health service that stand for the node as a whole.
+pub const SERVICES: [&str; 3] = ["", "ferrymq.v1.Messaging", "ferrymq.queues.v1.Queues"];
+
 /// One aspect of a node's health.
 #[derive(Debug)]
 pub struct HealthCheck {
@@ -146,8 +149,7 @@ pub fn first_sync(node: &Node) -> HealthCheck {
 pub async fn report_until_shutdown(node: &Node, reporter: &mut HealthReporter) {
     let service = |name: QueueManagerName, status| (format!("qmgr/{name}"), (Some(name), status));
     let qmgrs = node.host().config().queue_managers().unwrap_or_default();
-    let general = ["", "ferrymq.v1.Messaging"]
-        .map(|service| (service.to_owned(), (None, ServingStatus::Serving)));
+    let general = SERVICES.map(|service| (service.to_owned(), (None, ServingStatus::Serving)));
     let mut services = BTreeMap::from(general);
     services.extend(
         qmgrs

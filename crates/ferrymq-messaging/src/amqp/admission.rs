@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use ferrymq_amqp::{Credentials, Endpoint, Error, Limits, Mechanism, OpenRequest, Verdict};
 use ferrymq_cluster::replication::Replication;
 use ferrymq_objects::{BASE_TOPIC, Channel, ConnectionAuthentication, QueueManager};
+use ferrymq_proto::member_v1::RelayKind;
 use ferrymq_proto::status::CallError;
 use ferrymq_runtime::channel_tls;
 use ferrymq_runtime::security::{
@@ -78,24 +79,37 @@ impl Gate {
         }
     }
 
-    /// Qpid JMS prefers `EXTERNAL` and then sends no password, so it is offered only if no queue manager here can ask for one.
+    /// Qpid JMS prefers `EXTERNAL` and then sends no password, so it is offered only if no queue manager can ask for one.
     pub(super) fn mechanisms(&self, peer: &PeerInfo) -> Vec<Mechanism> {
         let ignores_credentials = |objects: &Arc<QueueManager>| {
             objects.connection_authentication() == Ok(ConnectionAuthentication::OFF)
         };
-        let has_external = peer.certificate.is_some()
-            && self
-                .replication
-                .queue_managers()
-                .present()
-                .iter()
-                .all(ignores_credentials);
+        let has_external =
+            peer.certificate.is_some() && self.reachable().iter().all(ignores_credentials);
         let always = [Mechanism::Plain, Mechanism::XOauth2, Mechanism::Anonymous];
         has_external
             .then_some(Mechanism::External)
             .into_iter()
             .chain(always)
             .collect()
+    }
+
+    /// The queue managers that a client can reach through this node: all.
+    fn reachable(&self) -> Vec<Arc<QueueManager>> {
+        let definitions = self.replication.host().metadata().definitions();
+        definitions.queue_managers.values().cloned().collect()
+    }
+
+    /// `None` for a client that is sent to the other node instead: the Java library if it asks for that, and Qpid JMS if the operator
+    /// has said where it reaches the nodes.
+    pub(super) fn relay_kind(&self, request: &OpenRequest) -> Option<RelayKind> {
+        let is_advertised = self.replication.host().config().advertise.amqp().is_some();
+        match self.port {
+            Port::Mq => {
+                (request.property("ferrymq.redirect") != Some("true")).then_some(RelayKind::Library)
+            }
+            Port::Amqp => (!is_advertised || !request.is_qpid_jms()).then_some(RelayKind::Amqp),
+        }
     }
 
     /// Applies `CERTLABL` and `SSLCIPH` to a handshake on `port`. The peer has named no queue manager yet, so they are those of the node's own.
@@ -125,27 +139,15 @@ impl Gate {
     pub(super) async fn authenticate(
         &self,
         peer: &PeerInfo,
-        credentials: &Credentials,
+        authorization: Option<&str>,
     ) -> Result<Arc<Call>, Verdict> {
-        let authorization = match credentials {
-            Credentials::Password { user, password } => Some(format!(
-                "Basic {}",
-                STANDARD.encode(format!("{user}:{password}"))
-            )),
-            Credentials::Token { token, .. } => Some(format!("Bearer {token}")),
-            _ => None,
-        };
-        let call = Call::authenticate(
-            &self.security,
-            peer,
-            Interface::Amqp,
-            authorization.as_deref(),
-        )
-        .await;
+        let call = Call::authenticate(&self.security, peer, Interface::Amqp, authorization).await;
         let call = call.map_err(|_| Verdict::Unavailable)?;
-        let present = self.replication.queue_managers().present();
-        // On `listen.mq` that also depends on the channel, which is not named yet.
-        if self.port == Port::Amqp && refuse_credentials(&self.security, &present, &call, peer) {
+        // On `listen.mq` that also depends on the channel, which is not named yet. A relayed client is past its SASL.
+        if self.port == Port::Amqp
+            && peer.relayed.is_none()
+            && refuse_credentials(&self.security, &self.reachable(), &call, peer)
+        {
             call.wait_before_answer().await;
             return Err(Verdict::Refused);
         }
@@ -326,6 +328,18 @@ impl Gate {
             Ok(()) => try_again(text).with_endpoint(to),
             Err(refusal) => try_again(error_of(&refusal).description()),
         }
+    }
+}
+
+/// A client's credentials in the form of an `Authorization` header.
+pub(super) fn authorization(peer: &PeerInfo, credentials: &Credentials) -> Option<String> {
+    match credentials {
+        Credentials::Password { user, password } => Some(format!(
+            "Basic {}",
+            STANDARD.encode(format!("{user}:{password}"))
+        )),
+        Credentials::Token { token, .. } => Some(format!("Bearer {token}")),
+        _ => peer.relayed.as_ref()?.authorization.clone(),
     }
 }
 

@@ -94,8 +94,14 @@ impl Driver {
         }
     }
 
-    pub(super) async fn run(mut self, wire: &mut Wire, stop: &CancellationToken) {
-        let mut stop = pin!(stop.cancelled());
+    /// It ends in good order once this node stops, or the one that relays the connection.
+    pub(super) async fn run(
+        mut self: Box<Self>,
+        wire: &mut Wire,
+        stop: &CancellationToken,
+        entry_stops: &CancellationToken,
+    ) {
+        let mut stop = pin!(entry_stops.run_until_cancelled(stop.cancelled()));
         let ended = poll_fn(|cx| {
             let dismissed = self.dismissal.take_if(|it| it.as_mut().poll(cx).is_ready());
             if dismissed.is_some() {

@@ -13,7 +13,7 @@ use ferrymq_amqp::{Command, Connection, Ending, Event, Limits, Mechanism, Outcom
 use ferrymq_runtime::memory::{self, Memory};
 use ferrymq_transport::PeerIo;
 use ferrymq_types::Timestamp;
-use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
+use tokio::io::{AsyncRead as _, AsyncReadExt, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
 use super::{error_of, tell, try_again};
@@ -165,12 +165,45 @@ impl Wire {
                 self.poll_written(cx)
             })
             .await;
-            poll_fn(|cx| Pin::new(&mut self.io).poll_shutdown(cx)).await?;
-            // Closing a socket with unread input resets it, and the peer might then not read our last frames.
-            Box::pin(tokio::io::copy(&mut self.io, &mut tokio::io::sink())).await
+            linger(&mut self.io).await
         };
         drop(timeout(LINGER, flush).await);
         self.ending
+    }
+
+    /// Leaves the answer to the peer's `open`, and all that follows, to the node at the other end of `relay`.
+    pub(super) async fn relay(mut self, relay: PeerIo) {
+        poll_fn(|cx| {
+            self.write(cx);
+            self.poll_written(cx)
+        })
+        .await;
+        let input = self.connection.input_after_sasl();
+        let (mut from_client, mut to_client) = tokio::io::split(self.io);
+        let (mut from_node, mut to_node) = tokio::io::split(relay);
+        let upstream = async {
+            drop(
+                tokio::io::copy(
+                    &mut AsyncReadExt::chain(input.as_slice(), &mut from_client),
+                    &mut to_node,
+                )
+                .await,
+            );
+            drop(to_node.shutdown().await);
+            // The other node still answers what it has read.
+            std::future::pending().await
+        };
+        let downstream = async {
+            // The client has had its protocol header.
+            from_node.read_exact(&mut [0; 8]).await?;
+            tokio::io::copy(&mut from_node, &mut to_client).await
+        };
+        drop(tokio::select! {
+            ended = upstream => ended,
+            ended = downstream => ended,
+        });
+        drop((from_node, to_node));
+        drop(timeout(LINGER, linger(&mut from_client.unsplit(to_client))).await);
     }
 
     fn now(&self) -> Timestamp {
@@ -241,4 +274,10 @@ impl Wire {
         }
         true
     }
+}
+
+/// Closing a socket with unread input resets it, and the peer might then not read our last frames.
+async fn linger(io: &mut PeerIo) -> io::Result<u64> {
+    io.shutdown().await?;
+    Box::pin(tokio::io::copy(io, &mut tokio::io::sink())).await
 }

@@ -22,6 +22,7 @@ use tonic::service::Routes;
 use tracing::warn;
 
 use super::routes::application_routes;
+use crate::application::Receipts;
 
 const KEY: &str = "listen.bindings";
 
@@ -35,6 +36,7 @@ const CACHE_TIME: Duration = Duration::from_secs(10);
 pub fn bind(
     security: &Arc<Security>,
     replication: &Arc<Replication>,
+    receipts: &Arc<Receipts>,
 ) -> Result<Option<(Listener, Routes)>, RunError> {
     let host = replication.host();
     let Some(path) = &host.config().listen.bindings else {
@@ -56,7 +58,7 @@ pub fn bind(
         .manage(KEY, listener)
         .with_connections_per_address(CONNECTIONS_MAX);
     host.listener_limits().watch(KEY, listener.stats(), budget);
-    let routes = application_routes(security, replication);
+    let routes = application_routes(security, replication, receipts);
     let layer = map_request_with_state(Arc::new(OsUsers::default()), identify);
     let routes = security::guard(security, routes)
         .into_axum_router()

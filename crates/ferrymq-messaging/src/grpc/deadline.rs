@@ -42,6 +42,16 @@ impl Deadline {
         })
     }
 
+    /// The value of `grpc-timeout` for a call that is passed on now.
+    pub(super) fn header(self) -> String {
+        let left = self.timeout.saturating_sub(self.arrived.elapsed());
+        // gRPC allows eight digits.
+        match left.as_millis() {
+            millis @ ..100_000_000 => format!("{millis}m"),
+            _ => format!("{}M", left.as_secs().div_ceil(60).min(99_999_999)),
+        }
+    }
+
     /// The time after arrival within which a response still reaches the caller.
     fn respond_within(self) -> Duration {
         self.timeout - TRANSIT_RESERVE.min(self.timeout / 2)

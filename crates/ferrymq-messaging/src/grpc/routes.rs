@@ -1,4 +1,4 @@
-//! The routes that applications use: messaging and reflection.
+//! The routes that applications use: messaging, queues and reflection.
 
 use std::sync::{Arc, LazyLock};
 
@@ -6,6 +6,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use ferrymq_cluster::replication::Replication;
 use ferrymq_proto::DESCRIPTOR_SET;
+use ferrymq_proto::queues_v1::queues_server::QueuesServer;
 use ferrymq_proto::status::{CallError, ERROR_DESCRIPTOR_SET};
 use ferrymq_proto::v1::messaging_server::MessagingServer;
 use ferrymq_runtime::security::Security;
@@ -13,7 +14,9 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 use tower::{ServiceExt as _, service_fn};
 
+use super::queues::QueuesService;
 use super::service::MessagingService;
+use crate::application::Receipts;
 
 /// Bytes of a request beside the data of its message.
 const ENVELOPE_BYTES: usize = 64 * 1024;
@@ -32,10 +35,23 @@ pub fn messaging_routes(security: &Arc<Security>, replication: &Arc<Replication>
         .into()
 }
 
-pub fn application_routes(security: &Arc<Security>, replication: &Arc<Replication>) -> Routes {
+/// All listeners of a node share its `receipts`.
+pub fn application_routes(
+    security: &Arc<Security>,
+    replication: &Arc<Replication>,
+    receipts: &Arc<Receipts>,
+) -> Routes {
     let reflection = service_fn(|request: Request| REFLECTION.clone().oneshot(request));
+    let service = MessagingService::new(security.clone(), replication.clone());
+    let queues = Routes::new(QueuesServer::new(QueuesService::new(
+        service,
+        receipts.clone(),
+    )))
+    .into_axum_router()
+    .route_layer(axum::middleware::map_response(describe_for_queues));
     messaging_routes(security, replication)
         .into_axum_router()
+        .route_service("/ferrymq.queues.v1.Queues/{*rest}", queues)
         .route_service("/grpc.reflection.v1.ServerReflection/{*rest}", reflection)
         .route_service(
             "/grpc.reflection.v1alpha.ServerReflection/{*rest}",
@@ -62,6 +78,19 @@ async fn describe_response(response: Response) -> Response {
         Some(status) if status.code() != Code::Ok => describe(status).into_http(),
         Some(_) | None => response,
     }
+}
+
+async fn describe_for_queues(response: Response) -> Response {
+    let status = match Status::from_header_map(response.headers()) {
+        Some(status) if !status.details().is_empty() => {
+            CallError::from_status(&status).to_queues_status()
+        }
+        Some(status) if status.code() == Code::OutOfRange => {
+            super::queues::too_long().to_queues_status()
+        }
+        Some(_) | None => return response,
+    };
+    status.into_http()
 }
 
 /// Puts reason code and object into the message of a status, and gives tonic's refusal of an oversized request its reason code.

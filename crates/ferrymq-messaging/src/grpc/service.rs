@@ -43,12 +43,12 @@ type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[derive(Debug, Clone)]
 pub(crate) struct MessagingService {
     security: Arc<Security>,
-    replication: Arc<Replication>,
+    pub(super) replication: Arc<Replication>,
     applications: Applications,
 }
 
 /// The queue manager that the metadata names; empty if none.
-fn named_in_metadata<T>(request: &Request<T>) -> &str {
+pub(super) fn named_in_metadata<T>(request: &Request<T>) -> &str {
     // A value that is not text names no queue manager that exists.
     request
         .metadata()
@@ -91,7 +91,7 @@ impl MessagingService {
     }
 
     /// Admits the client and connects it to its queue manager.
-    async fn connect<T: Sync>(
+    pub(super) async fn connect<T: Sync>(
         &self,
         request: &Request<T>,
         field: &str,
@@ -127,18 +127,19 @@ impl MessagingService {
         if extends_waits.map_err(refusal)? != Some(true) {
             caller.shorten_holds();
         }
+        let peer = options.peer.clone();
         let halves = caller.into_session(options).await;
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
-        Ok(session::run(self.replication.host(), halves, requests, receive).boxed())
+        Ok(session::run(self.replication.host(), peer, halves, requests, receive).boxed())
     }
 }
 
-fn refusal(error: CallError) -> Status {
+pub(super) fn refusal(error: CallError) -> Status {
     error.to_status()
 }
 
 /// For the failures of a request's fields.
-fn invalid(caller: &Caller) -> impl Fn(Failure) -> Status + '_ {
+pub(super) fn invalid(caller: &Caller) -> impl Fn(Failure) -> Status + '_ {
     |why| caller.error(why).to_status()
 }
 

@@ -12,7 +12,7 @@ use ferrymq_proto::v1::{self, get_response, session_answer::Answer as Wire};
 use ferrymq_runtime::engine_thread::handle::unexpected;
 use ferrymq_runtime::error::call_error_with;
 use ferrymq_runtime::host::Host;
-use ferrymq_transport::SHUTDOWN_GRACE;
+use ferrymq_transport::{PeerInfo, SHUTDOWN_GRACE};
 use ferrymq_types::{ReasonCode, Timestamp};
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt as _};
@@ -41,13 +41,21 @@ type Frames = BoxStream<'static, Result<v1::SessionRequest, Status>>;
 /// Runs a session until its stream ends.
 pub(super) fn run(
     host: &Arc<Host>,
+    peer: Option<PeerInfo>,
     (sink, answers): (CallSink, AnswerSource),
     requests: Frames,
     receive: ReceiveLimit,
 ) -> impl Stream<Item = Result<v1::SessionResponse, Status>> + Send + use<> {
     let read_error = Arc::new(OnceLock::new());
     let abandoned = sink.abandoned();
-    let reading = read(sink, requests, receive, read_error.clone(), host.clone());
+    let reading = read(
+        sink,
+        requests,
+        receive,
+        read_error.clone(),
+        host.clone(),
+        peer,
+    );
     host.tasks()
         .spawn(abandoned.run_until_cancelled_owned(reading));
     let mut writer = Some(Writer {
@@ -77,7 +85,7 @@ pub(super) fn run(
     })
 }
 
-/// Reads calls until the stream ends or breaks, or the node stops. `error` then says why.
+/// Reads calls until the stream ends or breaks, or this node or the one that relays the stream stops. `error` then says why.
 ///
 /// After a stop it is 2161, which promises that no unanswered call has taken effect: the client need not wait for this node to ask.
 async fn read(
@@ -86,11 +94,18 @@ async fn read(
     receive: ReceiveLimit,
     error: Arc<OnceLock<Status>>,
     host: Arc<Host>,
+    peer: Option<PeerInfo>,
 ) {
     let serving = sink.caller().queue_manager_name().clone();
     let stopped = async {
         host.cancelled().await;
         tokio::time::sleep(SHUTDOWN_GRACE.saturating_sub(LAST_ANSWERS)).await;
+    };
+    let stopped = async {
+        tokio::select! {
+            () = stopped => {}
+            () = super::entry_stopped(peer.as_ref()) => {}
+        }
     };
     let mut requests = requests.take_until(Box::pin(stopped));
     while let Some(frame) = requests.next().await {
@@ -119,7 +134,8 @@ async fn read(
         }
     }
     if requests.take_result().is_some() {
-        let text = format!("the node of {serving} is stopping; connect again");
+        let text =
+            format!("the node that serves this connection to {serving} is stopping; connect again");
         error.get_or_init(|| call_error_with(ReasonCode::Q_MGR_QUIESCING, text).to_status());
     } else {
         sink.close();

@@ -6,15 +6,16 @@ use std::time::Duration;
 use ferrymq_cluster::replication::Replication;
 use ferrymq_cluster::replication::location::location;
 use ferrymq_messaging::grpc::default_name;
+use ferrymq_messaging::grpc::relay::MayRelay;
+use ferrymq_messaging::relay::{POLL_INTERVAL, Relays};
 use ferrymq_proto::v1;
 use ferrymq_proto::v1::discovery_server::{Discovery, DiscoveryServer};
 use ferrymq_runtime::server_trait::{apply, grpc_service};
 use ferrymq_types::{ChannelName, QueueManagerName};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Request, Response, Status};
 
 use super::channel::Wish;
-use super::load_balancer::{Balanced, connect_again, single_copy_location};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -22,11 +23,12 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const REQUEST_BYTES_MAX: usize = 1024;
 
 #[derive(Debug)]
-pub(crate) struct DiscoveryService(Arc<Replication>);
+pub(crate) struct DiscoveryService(Arc<Replication>, Arc<Relays>);
 
 impl DiscoveryService {
-    pub(crate) fn server(replication: &Arc<Replication>) -> DiscoveryServer<Self> {
-        DiscoveryServer::new(Self(replication.clone())).max_decoding_message_size(REQUEST_BYTES_MAX)
+    pub(crate) fn server(relays: &Arc<Relays>) -> DiscoveryServer<Self> {
+        DiscoveryServer::new(Self(relays.replication().clone(), relays.clone()))
+            .max_decoding_message_size(REQUEST_BYTES_MAX)
     }
 
     fn queue_manager(&self, whole: &Request<v1::LocateRequest>) -> Option<QueueManagerName> {
@@ -52,23 +54,25 @@ impl Discovery for DiscoveryService {
         &self,
         request: Request<v1::LocateRequest>,
     ) -> Result<Response<v1::LocateResponse>, Status> {
-        let is_balanced = request.extensions().get::<Balanced>().is_some();
+        // Message channels are never relayed.
+        let may_relay = request.extensions().get::<MayRelay>().is_some()
+            && request.get_ref().channel.is_empty();
         let name = self.queue_manager(&request);
         let (replication, request) = (&self.0, request.get_ref());
         let current = || {
             let name = name.as_ref()?;
-            location(replication, name).or_else(|| {
-                is_balanced.then(|| single_copy_location(replication.queue_managers(), name))?
-            })
+            let mut location = location(replication, name)?;
+            if may_relay && !location.active && self.1.other_node(name).is_some() {
+                (location.active, location.epoch) = (true, replication.status(name)?.epoch);
+            }
+            Some(location)
         };
         let deadline = Instant::now() + WAIT_MAX.min(Duration::from_millis(request.wait_ms.into()));
         let mut changes = replication.queue_managers().role_changes();
         while current().is_some_and(|now| !now.active || now.epoch < request.min_epoch) {
-            if let Some(name) = name.as_ref().filter(|_| is_balanced && request.wait_ms > 0) {
-                return Err(connect_again(name).to_descriptive_status());
-            }
             tokio::select! {
                 Ok(()) = changes.changed() => {}
+                () = sleep(POLL_INTERVAL), if may_relay => {}
                 () = sleep_until(deadline) => break,
                 () = replication.host().cancelled() => break,
             }

@@ -10,10 +10,11 @@ pub struct AdvertiseSection {
     /// The `host:port` of `listen.mq` that clients and channels are given, as in a standby's redirect. Default: the address of
     /// `listen.mq`, or for a wildcard the node's host in the cluster.
     address: Option<String>,
-    /// The `host:port` of `listen.amqp` that AMQP clients are given in a standby's redirect. If it is set, Qpid JMS also gets the
-    /// addresses of all replicas, so set it on every node. Default: as for `address`, or none if this table has another key.
+    /// The `host:port` of `listen.amqp` that Qpid JMS is given in a redirect. If it is set, a standby redirects Qpid JMS instead of
+    /// relaying it, and the client gets the addresses of all replicas, so set it on every node. Default: as for `address`, or none if this table has another key.
     amqp: Option<String>,
-    /// Each `host:port` that leads to several nodes, as clients write it. A client that arrives there at the wrong node connects again.
+    /// Each `host:port` that leads to several nodes, as clients write it. Optional: `serve --check` compares the hosts with the
+    /// certificates, and a client that dials one is relayed without first trying the active node.
     load_balancers: Vec<String>,
 }
 

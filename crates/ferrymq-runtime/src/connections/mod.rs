@@ -110,9 +110,10 @@ impl Connections {
     }
 }
 
-/// Whether a request is for the service of applications.
-pub fn is_messaging(uri: &http::Uri) -> bool {
-    uri.path().starts_with("/ferrymq.v1.Messaging/")
+/// Whether a request is for a service of applications.
+fn is_messaging(uri: &http::Uri) -> bool {
+    let services = ["/ferrymq.v1.Messaging/", "/ferrymq.queues.v1.Queues/"];
+    services.iter().any(|it| uri.path().starts_with(it))
 }
 
 fn out_of_memory(bytes_max: usize) -> Status {

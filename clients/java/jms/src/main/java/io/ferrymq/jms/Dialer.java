@@ -171,6 +171,10 @@ final class Dialer {
         if (asked.startsWith("*") && (asked.length() > 1 || hasAlternatives)) {
             properties.put("ferrymq.group", asked);
         }
+        // A single address may be a load balancer's, so its node relays the connection.
+        if (hasAlternatives) {
+            properties.put("ferrymq.redirect", "true");
+        }
         if (settings.isXa()) {
             properties.put("ferrymq.xa", "true");
         }
