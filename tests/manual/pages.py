@@ -13,6 +13,8 @@ from markdown_it.token import Token
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 DOCS = REPOSITORY / "docs"
+# The exit status with which tests/tests/python.rs records a skipped test.
+CANNOT_SET_UP = 77
 # The folders of docs/ whose pages are for look-up.
 NOT_GUIDES = ("adr", "internals", "reference")
 NOT_SOURCES = ("__pycache__", "corpus", "data", "dist", "fixtures", "node_modules", "target")

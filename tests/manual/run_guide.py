@@ -17,10 +17,9 @@ from pathlib import Path
 
 from markdown_it.token import Token
 
-from pages import REPOSITORY, guides, parse
+from grpc_examples import offline
+from pages import CANNOT_SET_UP, REPOSITORY, guides, parse
 
-# The exit status with which tests/tests/python.rs records a skipped test.
-CANNOT_SET_UP = 77
 # The shell has its own network, so default ports are free. As process 1, it takes its jobs with it.
 UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # A command that lacks its `not run` comment must not change this machine or reach its daemons.
@@ -96,6 +95,10 @@ def environment(page: Path, binary: Path, scratch: Path) -> dict[str, str]:
         variables["CLASSPATH"] = f".:{jars}/*:{jars}/lib/*"
         variables["NODE_PATH"] = f"{clients}/rhea/node_modules"
         variables["PYTHONPATH"] = f"{clients}/proton"
+    if "share/doc/ferrymq" in page.read_text("utf-8"):
+        documents = REPOSITORY / "deploy/packages/documents.sh"
+        subprocess.run([documents, scratch / "share/doc/ferrymq"], check=True)
+        variables |= offline(scratch)
     return variables
 
 

@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pages import REPOSITORY, leads_somewhere
-from run_guide import CANNOT_SET_UP
+from pages import CANNOT_SET_UP, REPOSITORY, leads_somewhere
 
 pytestmark = pytest.mark.tools
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from run_guide import CANNOT_SET_UP, matches
+from pages import CANNOT_SET_UP
+from run_guide import matches
 
 
 def block(language: str, text: str) -> str:

@@ -74,7 +74,7 @@ fn trial(name: &str) -> Option<Trial> {
     Some(Trial::test(name, move || match command.status()? {
         status if status.success() => Ok(()),
         status if status.code() == Some(CANNOT_SET_UP) => {
-            skipped_as(&test, "it needs user namespaces, iproute2 or mdBook");
+            skipped_as(&test, "it needs namespaces, iproute2 or another tool");
             Ok(())
         }
         status => Err(Failed::from(format!("Python: {status}"))),

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use ferrymq_launcher::Result;
 
-use crate::java;
 use crate::python::Python;
 use crate::run::{Workspace, emptied, on_path};
+use crate::{grpc_examples, java};
 
 const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
@@ -16,7 +16,7 @@ const RHEA: &str = "tests/amqp-clients/rhea/package.json";
 const OIDC_PROVIDER: &str = "tests/console/provider/package.json";
 const SPRING_BOOT: &str = "clients/spring-boot/pom.xml";
 const WILDFLY: &str = "clients/java/tests/wildfly/pom.xml";
-const PMD: [&str; 2] = [
+pub(crate) const PMD: [&str; 2] = [
     "org.apache.maven.plugins:maven-pmd-plugin:3.28.0:check",
     "-Dpmd.printFailingErrors",
 ];
@@ -46,8 +46,9 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
         maven
     });
     let library = install_library(workspace);
+    let grpc = grpc_examples::build(workspace);
     for result in [
-        library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea, provider,
+        library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea, provider, grpc,
     ] {
         if let Err(cause) = result {
             eprintln!("xtask: continuing without a program for tests: {cause}");
@@ -56,7 +57,7 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     workspace.target.join("amqp-clients")
 }
 
-/// PMD on Java, the compiler on the Spring Boot example, ESLint on JavaScript.
+/// PMD on Java, the compiler on the Spring Boot example, ESLint on JavaScript, and the linters of the gRPC examples.
 pub(crate) fn lint(workspace: &Workspace) -> Result<()> {
     let java = [
         "tests/amqp-clients/jms",
@@ -70,7 +71,14 @@ pub(crate) fn lint(workspace: &Workspace) -> Result<()> {
         workspace.step(library.args(["-Pall", "compile", &output]).args(PMD))?;
         workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
     })?;
-    let javascript = ["tests/amqp-clients/rhea", "tests/console/provider"];
+    lint_with(workspace, "go", grpc_examples::INPUTS, || {
+        grpc_examples::lint(workspace)
+    })?;
+    let javascript = [
+        "clients/grpc-node",
+        "tests/amqp-clients/rhea",
+        "tests/console/provider",
+    ];
     lint_with(workspace, "npm", &javascript, || {
         let modules = install_npm(workspace, "rhea", RHEA)?.join("node_modules");
         let mut eslint = workspace.command(modules.join(".bin/eslint"));

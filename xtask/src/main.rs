@@ -9,6 +9,7 @@ mod demo;
 mod dependencies;
 mod dist;
 mod fuzz;
+mod grpc_examples;
 mod java;
 mod lint;
 mod mirror;

@@ -145,6 +145,7 @@ pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<()> {
     // Debian does not package them.
     let mdbook = format!("mdbook={}", crate::dist::MDBOOK_VERSION);
     for (program, package) in [
+        ("buf", "buf=1.66.0"),
         ("grpcurl", "grpcurl"),
         ("helm", "kubernetes-helm"),
         ("mdbook", mdbook.as_str()),
@@ -177,6 +178,19 @@ pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<()> {
         path.push(":");
         path.push(tools.join(folder));
     }
+    let haproxy = workspace.target.join("tools/haproxy");
+    if on_path("haproxy").is_none()
+        && !haproxy.join("bin/haproxy").is_file()
+        && on_path("apt-get").is_some()
+    {
+        let mut unpack = Command::new("sh");
+        unpack.args(["-ec", UNPACK_HAPROXY]).arg(&haproxy);
+        if workspace.step(&mut unpack).is_err() {
+            eprintln!("xtask: continuing without haproxy");
+        }
+    }
+    path.push(":");
+    path.push(haproxy.join("bin"));
     workspace.set(vec![("PATH", path)]);
     Ok(())
 }
@@ -193,6 +207,20 @@ first=$1 second=$2
 download() { apt-get -q download "$first" || apt-get -q download "$second"; }
 download || { apt-get -q update && download; }
 dpkg-deb -x ./*.deb . && rm ./*.deb"#;
+
+/// Unpacks HAProxy and the libraries that the machine lacks into `$0`, with a script `bin/haproxy` that finds them.
+const UNPACK_HAPROXY: &str = r#"rm -rf "$0" && mkdir -p "$0/bin" && cd "$0"
+libraries() { apt-get -s --no-install-recommends install haproxy | awk '/^Inst lib/ { print $2 }'; }
+download() { apt-get -q download haproxy $(libraries); }
+download || { apt-get -q update && download; }
+for package in ./*.deb; do dpkg-deb -x "$package" . && rm "$package"; done
+cat >script <<'END'
+#!/bin/sh
+root=${0%/*}/..
+for folder in "$root"/usr/lib/*-linux-*; do export LD_LIBRARY_PATH="$folder"; done
+exec "$root/usr/sbin/haproxy" "$@"
+END
+chmod +x script && mv script bin/haproxy"#;
 
 fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<()> {
     let missing: Vec<&Need> = needs.into_iter().filter(|need| !(need.present)()).collect();

@@ -126,7 +126,7 @@ pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Res
     if tier != Tier::All {
         let groups = Vec::from_iter(ONLY_IN_ALL.iter().map(|(name, _)| *name)).join("; ");
         eprintln!(
-            "xtask: left to `cargo xtask test --all`: browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
+            "xtask: left to `cargo xtask test --all`: browsers, Spring, nginx, HAProxy, grpcurl, generated clients and pymqrest; {groups}"
         );
     }
     result

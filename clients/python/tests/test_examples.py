@@ -28,10 +28,11 @@ def run(cluster, qm1):
     return run_example
 
 
-def test_the_page_shows_the_example_files():
-    page = (ROOT / "docs/develop/rust-and-grpc.md").read_text()
+@pytest.mark.parametrize(("name", "count"), [("rust", 2), ("grpc", 3)])
+def test_the_page_shows_the_example_files(name, count):
+    page = (ROOT / f"docs/develop/{name}.md").read_text()
     listings = re.findall(r"\]\(\.\./\.\./(\S+)\):\n\n```\w+\n(.*?)```\n", page, re.DOTALL)
-    assert len(listings) == 5
+    assert len(listings) == count
     for path, code in listings:
         # The page omits what only the workspace needs: a lint exception, and a `main` for tests.
         source = re.sub(r"(?m)^#!\[allow\(clippy::.*\n", "", (ROOT / path).read_text())

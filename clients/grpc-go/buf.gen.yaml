@@ -1,0 +1,12 @@
+version: v2
+inputs:
+  - directory: ../../proto
+    paths:
+      - ../../proto/ferrymq/queues
+plugins:
+  - local: [go, tool, protoc-gen-go]
+    out: .
+    opt: paths=source_relative
+  - local: [go, tool, protoc-gen-go-grpc]
+    out: .
+    opt: paths=source_relative
