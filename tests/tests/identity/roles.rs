@@ -10,8 +10,8 @@ use prost::Message;
 use tonic::Status;
 use tonic_prost::ProstCodec;
 
-use crate::queues_api::{receive_request, send_request};
 use crate::identity::support::{Caller, PASSWORD, add_user, one_node, reason, run, start};
+use crate::queues_api::{receive_request, send_request};
 
 /// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, anonymous (`-`), or
 /// a `T`eam's operator. Authority records are enabled. They give the team its queues, and the others nothing.

@@ -216,7 +216,10 @@ impl Group {
     pub(crate) async fn client(&self, number: usize) -> Client {
         let options = self.nodes.application(number);
         let connect = async || Client::connect(&options).await.map_err(|e| e.to_string());
-        self.after_faults(connect).await.with_queue_manager("QM1").with_redirect(true)
+        self.after_faults(connect)
+            .await
+            .with_queue_manager("QM1")
+            .with_redirect(true)
     }
 
     /// The node that serves `QM1`, and a connection to it.

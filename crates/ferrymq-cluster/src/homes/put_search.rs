@@ -48,6 +48,8 @@ impl Drop for Turn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PutState {
     Stored,
+    /// The member has dropped outcomes of the put's age.
+    Forgotten,
     /// With the token under which the member would have stored it.
     Absent(UnitOfWorkId),
 }
@@ -78,11 +80,12 @@ impl Answer for FindPut {
             if found.is_none() && report.unused.is_none() {
                 report.unused = Some(index);
                 if self.fences {
-                    let age = Duration::ZERO;
+                    let age = Duration::from_millis(self.age_ms());
                     found = handle
                         .connect()
                         .ask(request::ResolveOutcome { id, age })
                         .await?;
+                    report.is_forgotten = found.is_none() && self.age_ms.is_some();
                 }
             }
             if found.is_some_and(|row| row.outcome == UnitOfWorkOutcome::Committed) {
@@ -101,13 +104,19 @@ impl Homes {
         member: &QueueManagerName,
         token: UnitOfWorkId,
         fences: bool,
+        age: Option<Duration>,
         engine_id: impl Fn(UnitOfWorkId) -> UnitOfWorkId,
     ) -> Result<PutState, Failure> {
         let first = u128::from_be_bytes(*token.as_bytes());
         let nth = |index: u32| UnitOfWorkId::new((first ^ u128::from(index)).to_be_bytes());
         let tokens =
             Vec::from_iter((0..TOKENS).map(|index| engine_id(nth(index)).as_bytes().to_vec()));
-        let call = FindPut { tokens, fences };
+        let age_ms = age.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+        let call = FindPut {
+            tokens,
+            fences,
+            age_ms,
+        };
         let report = if member == self.handle.name() {
             call.answer(self).await?
         } else {
@@ -115,6 +124,8 @@ impl Homes {
         };
         Ok(if report.is_stored {
             PutState::Stored
+        } else if report.is_forgotten {
+            PutState::Forgotten
         } else {
             // The engine refuses a fenced token.
             PutState::Absent(nth(report.unused.unwrap_or(0)))

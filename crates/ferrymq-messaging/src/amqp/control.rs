@@ -54,6 +54,7 @@ impl Library {
             "ferrymq.qmid",
             caller.definitions().attributes.id.to_string(),
         );
+        connection.add_property("ferrymq.checks-repeats", true.to_string());
         if let Some(visit) = visit {
             connection.add_property("ferrymq.members", visit.member_ids());
         }

@@ -276,6 +276,7 @@ impl Driver {
                     (mut calls, questions) if !(calls.is_empty() && questions.is_empty()) => {
                         let first_sends = self.bridge.take_first_sends();
                         Box::pin(async move {
+                            super::repeats::check_ages(sink.caller(), &mut calls).await;
                             if let Some((repeats, numbers)) = first_sends {
                                 Box::pin(repeats.check(sink.caller(), &numbers, &mut calls)).await;
                             }

@@ -5,21 +5,25 @@
 //!
 //! A new connection must work while a member is down, and looks like a restored one. So an *opening send*, which could be the first of a
 //! new connection, is always fenced on a majority of the members before it is stored. Any later majority then knows that it was tried.
+//!
+//! The Java library marks a repeat with its age. It is in doubt if a queue manager has dropped ids of that age, also outside a uniform cluster.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use ferrymq_cluster::homes::Homes;
 use ferrymq_engine::Failure;
 use ferrymq_proto::status::CallError;
 use ferrymq_runtime::engine_thread::handle::stopping;
+use ferrymq_runtime::ids;
 use ferrymq_types::{
     MessageDescriptor, PropertyValue, QueueManagerName, ReasonCode, Timestamp, UnitOfWorkId,
 };
 use futures::future::{BoxFuture, join_all};
 
 use super::group::Groups;
-use crate::application::{Call, Caller, PutState};
+use crate::application::{Call, Caller, PutCall, PutState};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -34,6 +38,9 @@ const OPENING_NUMBER_MAX: u64 = 32;
 
 /// The object of the refusal.
 const OBJECT: &str = "this send";
+
+/// A section of delivery annotations that precedes the unchanged message. Its last eight bytes follow: the age in milliseconds.
+const AGE_MARK: &[u8] = b"\x00\x53\x71\xc1\x1d\x02\xa3\x11x-opt-ferrymq-age\x80";
 
 /// What a node knows of a connection's previous member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,6 +86,38 @@ pub(super) fn is_refusal(error: &CallError) -> bool {
     error.reason == ReasonCode::IN_DOUBT && error.object.as_deref() == Some(OBJECT)
 }
 
+/// The age and the message of a marked repeat.
+pub(super) fn split_age(payload: &Bytes) -> Option<(Duration, Bytes)> {
+    let (age, message) = payload.strip_prefix(AGE_MARK)?.split_first_chunk()?;
+    let age = Duration::from_millis(u64::from_be_bytes(*age));
+    Some((age, payload.slice_ref(message)))
+}
+
+/// Replaces each marked repeat that this queue manager might not recognise by its failure.
+pub(super) async fn check_ages(caller: &Caller, calls: &mut [(u64, Call)]) {
+    for (_, call) in calls {
+        if let Call::Put(PutCall {
+            repeat_age: Some(age),
+            ..
+        }) = call
+        {
+            // An unused id has an outcome only if all outcomes of that age are kept.
+            let probe = async {
+                caller
+                    .resolve("", ids::random_unit_of_work()?, *age)
+                    .await
+                    .map_err(|it| it.reason.into())
+            };
+            let why = match Box::pin(probe).await {
+                Ok(outcome) if outcome.row.is_some() => continue,
+                Ok(_) => forgotten(caller.queue_manager_name()),
+                Err(why) => why,
+            };
+            *call = Call::Invalid { why, adds_to: None };
+        }
+    }
+}
+
 impl Repeats {
     pub(super) const fn new(groups: Arc<Groups>, origin: Origin, idle: Duration) -> Self {
         Self {
@@ -113,7 +152,7 @@ impl Repeats {
                 return;
             };
             let found = tokio::select! {
-                found = self.search(caller, token, &send.put.descriptor) => found,
+                found = self.search(caller, token, &send.put.descriptor, send.repeat_age) => found,
                 () = homes.replication().host().cancelled() => Err(stopping()),
             };
             let why = match found {
@@ -121,6 +160,7 @@ impl Repeats {
                     send.put.token = Some(token);
                     return;
                 }
+                Ok(PutState::Forgotten) => forgotten(caller.queue_manager_name()),
                 Ok(PutState::Stored) => ReasonCode::PUT_ID_REUSED.into(),
                 Err(why) => why,
             };
@@ -133,6 +173,7 @@ impl Repeats {
         caller: &Caller,
         token: UnitOfWorkId,
         message: &MessageDescriptor,
+        age: Option<Duration>,
     ) -> Result<PutState, Failure> {
         let (homes, started) = (caller.homes(), Instant::now());
         let mut quorum = self.quorum(message, caller.now());
@@ -140,7 +181,7 @@ impl Repeats {
             // This member's token is chosen first, so that two searches for one send cannot both let it pass.
             let members = self.members(&homes);
             let own = caller
-                .find_put(caller.queue_manager_name(), token, false)
+                .find_put(caller.queue_manager_name(), token, false, None)
                 .await?;
             if own == PutState::Stored {
                 return Ok(own);
@@ -157,13 +198,19 @@ impl Repeats {
                 for &member in &silent {
                     if asks_all || homes.is_up(member) {
                         asked.push(member);
-                        questions.push(caller.find_put(member, token, true));
+                        questions.push(caller.find_put(
+                            member,
+                            token,
+                            true,
+                            age.map(|it| it + started.elapsed()),
+                        ));
                     }
                 }
                 let answers = join_all(questions).await;
                 for (member, answer) in asked.into_iter().zip(answers) {
                     match answer {
                         Ok(PutState::Stored) => return answer,
+                        Ok(PutState::Forgotten) => return Err(forgotten(member)),
                         Ok(state) if is_untried(state) => {}
                         Ok(_) => quorum = Quorum::All,
                         Err(_) => continue,
@@ -234,6 +281,12 @@ fn is_opening_id(id: &str) -> bool {
     let is_low = |it: &str| it.parse::<u64>().is_ok_and(|it| it <= OPENING_NUMBER_MAX);
     id.strip_suffix("-1")
         .is_some_and(|producer| producer.rsplit(':').take(2).all(is_low))
+}
+
+fn forgotten(by: &QueueManagerName) -> Failure {
+    Failure::of(ReasonCode::IN_DOUBT, &OBJECT).explained(&format!(
+        "{OBJECT} may have been stored before a reconnect, and its id may have been dropped by {by} since, so it was not stored again; check at the receiver before you repeat it, or send in transactions"
+    ))
 }
 
 fn in_doubt(member: &QueueManagerName, quorum: Quorum) -> Failure {

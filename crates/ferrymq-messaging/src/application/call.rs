@@ -135,6 +135,8 @@ pub struct PutCall {
     pub brief: bool,
     /// The listener has verified the AMQP `user-id` of the message.
     pub is_user_id_checked: bool,
+    /// The time since its first attempt, if the client says that it is a repeat. The listener checks it.
+    pub repeat_age: Option<Duration>,
 }
 
 /// A get or a browse.

@@ -184,10 +184,11 @@ impl Caller {
         member: &QueueManagerName,
         token: UnitOfWorkId,
         fences: bool,
+        age: Option<Duration>,
     ) -> Result<PutState, Failure> {
         let engine_id = |id| self.unit_ids.engine_id(id);
         self.homes()
-            .find_put(member, token, fences, engine_id)
+            .find_put(member, token, fences, age, engine_id)
             .await
     }
 

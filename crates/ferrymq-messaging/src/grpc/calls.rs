@@ -196,6 +196,7 @@ pub(super) fn put(request: v1::PutRequest, handle: Option<HandleId>) -> Result<P
     }
     Ok(PutCall {
         is_user_id_checked: false,
+        repeat_age: None,
         expiry: parsed.descriptor.expires_at.map(|at| at.since(zero)),
         delay: Duration::from_millis(request.delivery_delay_ms),
         brief: false,

@@ -83,25 +83,26 @@ async fn a_search_fences_a_late_put_and_finds_its_repeat_on_that_member() {
         call.put.token = Some(token);
         Call::Put(call)
     };
-    let found = all[1].caller().find_put(&member, token, true).await;
+    let found = all[1].caller().find_put(&member, token, true, None).await;
     assert_eq!(found, Ok(PutState::Absent(token)));
     assert_eq!(all[0].call(send(token)).await, 2255);
 
-    let Ok(PutState::Absent(next)) = all[0].caller().find_put(&member, token, false).await else {
+    let Ok(PutState::Absent(next)) = all[0].caller().find_put(&member, token, false, None).await
+    else {
         panic!("the put was fenced");
     };
     assert_eq!(all[0].call(send(next)).await, 0);
-    let found = all[2].caller().find_put(&member, token, true).await;
+    let found = all[2].caller().find_put(&member, token, true, None).await;
     assert_eq!(found, Ok(PutState::Stored));
     let bob = rig.session_on("QM3", "BOB").await;
-    let found = bob.caller().find_put(&member, token, false).await;
+    let found = bob.caller().find_put(&member, token, false, None).await;
     assert_eq!(found, Ok(PutState::Absent(token)));
 
     // Of simultaneous searches, one alone finds a put untried.
     for token in (2..20).map(unit) {
         let found = join_all(
             all.iter()
-                .map(|it| it.caller().find_put(&member, token, true)),
+                .map(|it| it.caller().find_put(&member, token, true, None)),
         )
         .await;
         let untried = found

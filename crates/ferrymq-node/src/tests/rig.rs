@@ -292,6 +292,7 @@ pub(super) fn put(queue: &str, data: &str) -> PutCall {
         delay: Duration::ZERO,
         brief: false,
         is_user_id_checked: false,
+        repeat_age: None,
     }
 }
 

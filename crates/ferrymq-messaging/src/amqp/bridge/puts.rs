@@ -13,6 +13,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Bridge, Peer};
 use crate::amqp::compatibility::Caveat;
+use crate::amqp::repeats;
 use crate::application::{Caller, PutCall};
 
 /// Queues of which a connection remembers that it has asked for their creation.
@@ -28,6 +29,10 @@ impl Bridge {
         receipt: &Receipt,
     ) -> Result<(PutCall, Option<Caveat>), Error> {
         let (caller, now) = (peer.caller, peer.caller.now());
+        let marked = self.library.and_then(|_| repeats::split_age(payload));
+        let (repeat_age, payload) = marked
+            .as_ref()
+            .map_or((None, payload), |(age, rest)| (Some(*age), rest));
         let sent = message::to_native(payload, now)?;
         if let Some(user) = &sent.user_id {
             self.check_sender(caller, user)?;
@@ -57,6 +62,7 @@ impl Bridge {
             delay: sent.deliver_at.map_or(Duration::ZERO, |at| at.since(now)),
             brief: true,
             is_user_id_checked: true,
+            repeat_age,
             put: Box::new(Put {
                 object,
                 priority: Some(descriptor.priority),

@@ -146,7 +146,8 @@ final class Dialer {
             if (properties != null && properties.get(Symbol.valueOf("ferrymq.qmid")) instanceof String id
                     && properties.get(Symbol.valueOf("ferrymq.unit-base")) instanceof String base) {
                 List<String> members = properties.get(Symbol.valueOf("ferrymq.members")) instanceof String ids ? List.of(ids.split(" ")) : List.of();
-                return new Wire(amqp, new Origin(route, amqp.getProtonConnection().getRemoteContainer(), id, new BigInteger(base, 16), members), clientId);
+                boolean checksRepeats = properties.containsKey(Symbol.valueOf("ferrymq.checks-repeats"));
+                return new Wire(amqp, new Origin(route, amqp.getProtonConnection().getRemoteContainer(), id, new BigInteger(base, 16), members, checksRepeats), clientId);
             }
             throw Reason.exception(Reason.FUNCTION_NOT_SUPPORTED, TOO_OLD, null);
         } catch (Exception failure) {

@@ -1,10 +1,11 @@
 package io.ferrymq.jms;
 
-import jakarta.jms.JMSException;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.Unpooled;
+import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
@@ -15,22 +16,19 @@ import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.ProviderFutureFactory;
 import org.apache.qpid.jms.provider.exceptions.ProviderSendTimedOutException;
 import org.apache.qpid.jms.provider.failover.FailoverProvider;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Qpid's failover, which repeats unanswered calls on the next wire, without the repeats that would do harm. */
 final class Failover extends FailoverProvider {
-    private static final Logger LOG = LoggerFactory.getLogger(Failover.class);
+    /** Delivery annotations that precede a repeated message, up to its age in milliseconds. The node refuses it if ids of that age are gone. */
+    private static final byte[] AGE_MARK = "\0Sq\u00c1\u001d\2\u00a3\u0011x-opt-ferrymq-age\u0080".getBytes(StandardCharsets.ISO_8859_1);
     private static final long RECONNECT_PAUSE_MAX_MS = 1000;
 
     private final Connector connector;
-    private final Outcomes outcomes;
     private final boolean isXa;
 
-    Failover(Connector connector, Outcomes outcomes, boolean isXa) {
+    Failover(Connector connector, boolean isXa) {
         super(List.of(FerryConnection.TABLE), Map.of(), ProviderFutureFactory.create(new HashMap<>()));
         this.connector = connector;
-        this.outcomes = outcomes;
         this.isXa = isXa;
         setMaxReconnectDelay(RECONNECT_PAUSE_MAX_MS);
         setWarnAfterReconnectAttempts(0);
@@ -72,37 +70,26 @@ final class Failover extends FailoverProvider {
     private final class Send extends FailoverRequest {
         private final JmsOutboundMessageDispatch envelope;
         private final List<Attempt> attempts = new CopyOnWriteArrayList<>();
-        /** Qpid JMS watches it only during an outage, and once the send is on a wire. */
-        private final Deadline timeout = new Deadline(getSendTimeout());
-        /** The wire of the latest repeat, which alone decides. */
-        private volatile Wire latest;
+        private final ByteBuf message;
 
         Send(JmsOutboundMessageDispatch envelope, AsyncResult request) {
             super(request, getSendTimeout());
             this.envelope = envelope;
+            this.message = (ByteBuf) envelope.getPayload();
         }
 
         @Override
         public void doTask(Provider provider) throws ProviderException {
             Wire wire = connector.current();
-            if (attempts.isEmpty()) {
-                write(wire, provider);
-                return;
+            if (!attempts.isEmpty()) {
+                ProviderException refusal = refusalAt(wire.origin());
+                if (refusal != null) {
+                    onFailure(refusal);
+                    return;
+                }
+                long age = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - attempts.get(0).sentAtNanos());
+                envelope.setPayload(Unpooled.buffer().writeBytes(AGE_MARK).writeLong(age).writeBytes(message.duplicate()));
             }
-            latest = wire;
-            ProviderException refusal = refusalAt(wire.origin());
-            if (refusal == null) {
-                // Qpid JMS repeats its calls under the lock of the reconnect.
-                CompletableFuture.supplyAsync(() -> askForIds(wire), Background.THREADS)
-                        .exceptionally(failure -> attempts.get(0).doubt("the question for its id has failed (" + failure.getMessage() + ")"))
-                        .completeOnTimeout(createTimedOutException(), timeout.leftMillis(), TimeUnit.MILLISECONDS)
-                        .thenAcceptAsync(answer -> repeat(wire, provider, answer), Background.THREADS);
-            } else {
-                onFailure(refusal);
-            }
-        }
-
-        private void write(Wire wire, Provider provider) throws ProviderException {
             if (wire.storesAtOnce(envelope) && attempts.stream().noneMatch(attempt -> attempt.origin().id().equals(wire.origin().id()))) {
                 attempts.add(new Attempt(wire.origin(), System.nanoTime()));
             }
@@ -119,41 +106,7 @@ final class Failover extends FailoverProvider {
             if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
                 return attempts.get(0).doubt("only a persistent message with a message id is recognised as a repeat");
             }
-            return null;
-        }
-
-        /** Returns the refusal of the repeat, or null if each queue manager that may have stored the message would still have its id. */
-        private ProviderException askForIds(Wire wire) {
-            for (Attempt attempt : attempts) {
-                try {
-                    if (!outcomes.hasAllSince(attempt.origin(), attempt.sentAtNanos(), () -> waitsFor(wire))) {
-                        return attempt.doubt("its id may have been dropped since");
-                    }
-                } catch (JMSException failure) {
-                    return attempt.doubt("that queue manager cannot be asked (" + failure.getMessage() + ")");
-                }
-            }
-            return null;
-        }
-
-        private boolean waitsFor(Wire wire) {
-            return wire.equals(latest) && !isComplete();
-        }
-
-        private void repeat(Wire wire, Provider provider, ProviderException refusal) {
-            if (!waitsFor(wire)) {
-                return;
-            }
-            if (refusal != null) {
-                onFailure(refusal);
-                return;
-            }
-            try {
-                write(wire, provider);
-            } catch (ProviderException ended) {
-                // Qpid JMS would take this for a failure of the next wire, which repeats the send anyway.
-                LOG.debug("the connection ended before a send was repeated", ended);
-            }
+            return now.checksRepeats() ? null : attempts.get(0).doubt("a repeat needs FerryMQ 0.4 or later on " + now.name());
         }
 
         @Override

@@ -30,7 +30,7 @@ class FerryConnection extends JmsConnection {
     }
 
     private FerryConnection(Settings settings, JmsConnectionInfo info, Connector connector, Outcomes outcomes) throws JMSException {
-        super(info, new Failover(connector, outcomes, settings.isXa()));
+        super(info, new Failover(connector, settings.isXa()));
         this.connector = connector;
         this.outcomes = outcomes;
     }

@@ -9,8 +9,9 @@ import org.apache.qpid.proton.amqp.Binary;
  *
  * @param unitBase the number from which it derives the ids of units of work
  * @param members the ids of its uniform cluster's members, if it asks them before it stores a repeated send
+ * @param checksRepeats whether it reads the age of a repeated send
  */
-record Origin(Route route, String name, String id, BigInteger unitBase, List<String> members) {
+record Origin(Route route, String name, String id, BigInteger unitBase, List<String> members, boolean checksRepeats) {
     /** If so, it knows the sends and subscriptions of {@code earlier}. Either of them may have joined or left the uniform cluster since. */
     boolean isSameQueueManagerOrCluster(Origin earlier) {
         return id.equals(earlier.id) || members.contains(earlier.id) || !members.isEmpty() && earlier.members.contains(id);

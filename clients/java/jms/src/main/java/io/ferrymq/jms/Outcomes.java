@@ -10,7 +10,6 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
@@ -56,7 +55,8 @@ final class Outcomes {
     boolean resolve(Commit commit) throws CommitInDoubtException {
         String answer;
         try {
-            answer = askOutcome(commit.origin(), commit.unitOfWork(), commit.sentAtNanos(), () -> true);
+            answer = ask(commit.origin(), Set.of(), () -> "resolve " + commit.origin().id() + " " + commit.unitOfWork() + " "
+                    + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - commit.sentAtNanos()));
         } catch (JMSException failure) {
             throw new CommitInDoubtException(this, commit, failure.getMessage(), failure);
         }
@@ -65,15 +65,6 @@ final class Outcomes {
             case "backed-out" -> false;
             default -> throw new CommitInDoubtException(this, commit, "the queue manager no longer has the outcome", null);
         };
-    }
-
-    /** Whether a queue manager still has every outcome and put id since then. Only then does it know that an unused id has not committed. */
-    boolean hasAllSince(Origin origin, long nanos, BooleanSupplier isWanted) throws JMSException {
-        return "backed-out".equals(askOutcome(origin, UUID.randomUUID().toString().replace("-", ""), nanos, isWanted));
-    }
-
-    private String askOutcome(Origin origin, String unitOfWork, long sentAtNanos, BooleanSupplier isWanted) throws JMSException {
-        return ask(origin, Set.of(), isWanted, () -> "resolve " + origin.id() + " " + unitOfWork + " " + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sentAtNanos));
     }
 
     /** Commits, rolls back or forgets a prepared branch. */
@@ -103,12 +94,8 @@ final class Outcomes {
         }
     }
 
+    /** Repeats a request until it is answered or refused with one of the {@code verdicts}, or the time is up. */
     private String ask(Origin origin, Set<String> verdicts, Supplier<String> request) throws JMSException {
-        return ask(origin, verdicts, () -> true, request);
-    }
-
-    /** Repeats a request until it is answered, refused with one of the {@code verdicts} or no longer wanted, or the time is up. */
-    private String ask(Origin origin, Set<String> verdicts, BooleanSupplier isWanted, Supplier<String> request) throws JMSException {
         Deadline deadline = deadline();
         while (true) {
             try {
@@ -123,7 +110,7 @@ final class Outcomes {
                     separate.close();
                 }
             } catch (JMSException failure) {
-                if (verdicts.contains(String.valueOf(failure.getErrorCode())) || failure instanceof JMSSecurityException || !deadline.pause() || !isWanted.getAsBoolean()) {
+                if (verdicts.contains(String.valueOf(failure.getErrorCode())) || failure instanceof JMSSecurityException || !deadline.pause()) {
                     throw failure;
                 }
             }

@@ -169,8 +169,6 @@ class Commits {
             assertEquals("payment", Site.text(Site.take(queue)));
             relay.leadTo(Site.listener(node, "mq"));
             relay.interrupt(connection);
-            // The library asks the first queue manager at its own address.
-            relay.leadTo(Site.listener(1, "mq"));
             String code = result.get();
             connection.start();
             Assertions.assertNull(session.createConsumer(queue).receiveNoWait());

@@ -90,11 +90,6 @@ final class Relay implements AutoCloseable {
         muted.addAll(nodes);
     }
 
-    /** Of the connections that have not been cut. */
-    void loseAnswersOfOldest() {
-        muted.add(nodes.get(clients.indexOf(clients.stream().filter(client -> !client.isClosed()).findFirst().orElseThrow())));
-    }
-
     void loseRequests() {
         muted.addAll(clients);
     }

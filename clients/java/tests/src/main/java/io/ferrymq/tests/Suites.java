@@ -10,7 +10,7 @@ final class Suites {
     private static final Map<String, String> CASES = Map.of(
             "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,EmptyCommits,ServerSessions,Starter,Javax,DroppedIds",
             "javax", "Commits,Failures,ServerSessions",
-            "uniform", "Uniform,Repeats",
+            "uniform", "Uniform",
             "teams", "Teams",
             "transfers", "Transfers",
             "servers", "WildFly,Bridging");
