@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_launcher::{float, in_parallel};
 
-use crate::clients::{Broker, Consumer, Producer, Queue};
+use crate::clients::{Broker, Consumer, Producer, Queue, Way};
 use crate::results::{Figure, Figures};
 use crate::system::CpuTimes;
 use crate::{PATIENCE, Result};
@@ -18,7 +18,11 @@ pub(crate) const MESSAGE_BYTES: usize = 1024;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Load {
     /// Producers fill one queue, each with `window` unconfirmed puts.
-    Put { producers: usize, window: usize },
+    Put {
+        producers: usize,
+        window: usize,
+        way: Way,
+    },
     /// Pairs of a producer and a consumer, each on its own queue, which holds four windows at most.
     PutWithGet {
         pairs: usize,
@@ -46,7 +50,15 @@ impl Load {
     };
 
     pub(crate) const fn put(producers: usize, window: usize) -> Self {
-        Self::Put { producers, window }
+        Self::put_by(Way::Direct, producers, window)
+    }
+
+    pub(crate) const fn put_by(way: Way, producers: usize, window: usize) -> Self {
+        Self::Put {
+            producers,
+            window,
+            way,
+        }
     }
 
     pub(crate) const fn put_with_get(pairs: usize, window: usize) -> Self {
@@ -60,7 +72,9 @@ impl Load {
     /// How many messages it adds to a backlog for each round trip to the server.
     pub(crate) fn backlog_step(self) -> usize {
         match self {
-            Self::Put { producers, window } => producers * window,
+            Self::Put {
+                producers, window, ..
+            } => producers * window,
             Self::Commit { puts } => puts,
             Self::PutWithGet { .. } | Self::RequestReply { .. } => 0,
         }
@@ -89,9 +103,13 @@ impl Load {
         let clients_done = AtomicUsize::new(0);
         let mut tasks: Vec<Task<'_>> = Vec::new();
         match self {
-            Self::Put { producers, window } => {
+            Self::Put {
+                producers,
+                window,
+                way,
+            } => {
                 for number in 0..producers {
-                    let mut producer = broker.producer(&queues[0])?;
+                    let mut producer = broker.producer_by(way, &queues[0])?;
                     let share = (limit.messages + number) / producers;
                     tasks.push(Box::new(move |run| put(run, &mut *producer, window, share)));
                 }

@@ -8,6 +8,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum, value_parser};
 use serde::Serialize;
 
+use crate::clients::Way;
 use crate::jms::JmsLoad;
 use crate::load::Load;
 
@@ -181,6 +182,18 @@ const REPLICAS: &[Workload] = &[
         key: "put-1024",
         title: "Put, window 1024",
         clients: Clients::Native(Load::put(1, 1024)),
+        others: CLUSTERS,
+    },
+    Workload {
+        key: "standby-1024",
+        title: "Put through a standby, window 1024",
+        clients: Clients::Native(Load::put_by(Way::Standby, 1, 1024)),
+        others: &[],
+    },
+    Workload {
+        key: "senders-64",
+        title: "64 producers that wait, with `Send`",
+        clients: Clients::Native(Load::put_by(Way::Send, 64, 1)),
         others: CLUSTERS,
     },
     Workload {

@@ -12,7 +12,8 @@ use ferrymq_proto::v1::{self, SessionCall, SessionRequest, SessionResponse};
 use tokio_rustls::TlsConnector;
 
 use super::grpc::{self, BATCH_MAX, Stream};
-use super::{Broker, Consumer, POLL, Producer, Queue, Transactions};
+use super::queues::Sender;
+use super::{Broker, Consumer, POLL, Producer, Queue, Transactions, Way};
 use crate::{PATIENCE, Result};
 
 /// A request is full at this size, as in the client library.
@@ -24,6 +25,7 @@ const MESSAGE_ID_BYTES: usize = 24;
 pub(crate) struct Replicated {
     administrator: TlsConnector,
     application: TlsConnector,
+    ports: Vec<u16>,
     /// Waits until all replicas are in sync, and returns the port of the active one.
     active_port: Box<dyn Fn() -> Result<u16> + Send>,
 }
@@ -31,11 +33,13 @@ pub(crate) struct Replicated {
 impl Replicated {
     pub(crate) fn new(
         certificates: &Path,
+        ports: Vec<u16>,
         active_port: impl Fn() -> Result<u16> + Send + 'static,
     ) -> Result<Self> {
         Ok(Self {
             administrator: grpc::tls(certificates, "admin")?,
             application: grpc::tls(certificates, "app")?,
+            ports,
             active_port: Box::new(active_port),
         })
     }
@@ -94,10 +98,10 @@ impl FerryMq {
         })
     }
 
-    fn session(&self, batch_max: usize) -> Result<Session> {
+    fn session(&self, port: u16, batch_max: usize) -> Result<Session> {
         let tls = self.replicated.as_ref().map(|c| &c.application);
         Ok(Session {
-            stream: Stream::open(self.port, tls)?,
+            stream: Stream::open(port, tls)?,
             last_id: 0,
             calls: Vec::new(),
             bytes: 0,
@@ -105,8 +109,8 @@ impl FerryMq {
         })
     }
 
-    fn writer(&self, queue: &Queue, batch_max: usize) -> Result<Box<Writer>> {
-        let mut session = self.session(batch_max)?;
+    fn writer(&self, port: u16, queue: &Queue, batch_max: usize) -> Result<Box<Writer>> {
+        let mut session = self.session(port, batch_max)?;
         if self.is_floor {
             return Ok(Box::new(Writer {
                 session,
@@ -153,11 +157,27 @@ impl Broker for FerryMq {
     }
 
     fn producer(&self, queue: &Queue) -> Result<Box<dyn Producer>> {
-        Ok(self.writer(queue, BATCH_MAX)?)
+        Ok(self.writer(self.port, queue, BATCH_MAX)?)
+    }
+
+    fn producer_by(&self, way: Way, queue: &Queue) -> Result<Box<dyn Producer>> {
+        let cluster = || self.replicated.as_ref().ok_or("this load needs replicas");
+        match way {
+            Way::Direct => self.producer(queue),
+            Way::Standby => {
+                let standby = cluster()?.ports.iter().find(|port| **port != self.port);
+                Ok(self.writer(*standby.ok_or("there is no standby")?, queue, BATCH_MAX)?)
+            }
+            Way::Send => Ok(Box::new(Sender::connect(
+                self.port,
+                &cluster()?.application,
+                queue,
+            )?)),
+        }
     }
 
     fn consumer(&self, queue: &Queue, prefetch: u16) -> Result<Box<dyn Consumer>> {
-        let mut session = self.session(1)?;
+        let mut session = self.session(self.port, 1)?;
         let consume = v1::ConsumeCall {
             get: Some(v1::GetRequest {
                 queue: queue.name.clone(),
@@ -178,7 +198,7 @@ impl Broker for FerryMq {
     }
 
     fn transactions(&self, queue: &Queue) -> Result<Box<dyn Transactions>> {
-        Ok(self.writer(queue, usize::MAX)?)
+        Ok(self.writer(self.port, queue, usize::MAX)?)
     }
 }
 

@@ -71,6 +71,14 @@ pub(super) fn connect(port: u16, tls: Option<&TlsConnector>) -> Result<(Runtime,
     Ok((runtime, channel))
 }
 
+/// As an application of QM1 in a cluster of `ferrymq init`.
+pub(super) fn introduce<T>(request: &mut tonic::Request<T>) -> Result<()> {
+    let metadata = request.metadata_mut();
+    metadata.insert("ferrymq-queue-manager", "QM1".parse()?);
+    metadata.insert("ferrymq-channel", "APP.SVRCONN".parse()?);
+    Ok(())
+}
+
 /// A session of `ferrymq.v1.Messaging`.
 pub(super) struct Stream {
     requests: UnboundedSender<SessionRequest>,
@@ -85,9 +93,7 @@ impl Stream {
         let (requests, receiver) = unbounded_channel();
         let mut request = tonic::Request::new(UnboundedReceiverStream::new(receiver));
         if tls.is_some() {
-            let metadata = request.metadata_mut();
-            metadata.insert("ferrymq-queue-manager", "QM1".parse()?);
-            metadata.insert("ferrymq-channel", "APP.SVRCONN".parse()?);
+            introduce(&mut request)?;
         }
         let answers = runtime.block_on(MessagingClient::new(channel).session(request))?;
         Ok(Self {

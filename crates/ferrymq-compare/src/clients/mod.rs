@@ -5,6 +5,7 @@ mod amqp;
 mod ferrymq;
 mod grpc;
 mod nats;
+mod queues;
 mod redis;
 mod stomp;
 mod wire;
@@ -54,6 +55,17 @@ impl Queue {
     }
 }
 
+/// How a producer reaches FerryMQ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Way {
+    /// A session on the active node.
+    Direct,
+    /// A session on a standby, which relays it.
+    Standby,
+    /// `Send` calls on the active node, one at a time.
+    Send,
+}
+
 /// Each client that it returns has a connection of its own.
 pub(crate) trait Broker: Send {
     fn create(&mut self, queues: &[Queue]) -> Result<()>;
@@ -62,6 +74,11 @@ pub(crate) trait Broker: Send {
     fn delete(&mut self, queues: &[Queue]) -> Result<()>;
 
     fn producer(&self, queue: &Queue) -> Result<Box<dyn Producer>>;
+
+    /// The other brokers have one way.
+    fn producer_by(&self, _: Way, queue: &Queue) -> Result<Box<dyn Producer>> {
+        self.producer(queue)
+    }
 
     fn consumer(&self, queue: &Queue, prefetch: u16) -> Result<Box<dyn Consumer>>;
 

@@ -95,9 +95,10 @@ pub(super) fn replicas(site: &Site, name: Name) -> Result<Started> {
     drop(picking);
 
     let addresses = Vec::from_iter(cluster.nodes.iter().map(|node| node.address.clone()));
+    let ports: Result<_> = addresses.iter().map(|address| port(address)).collect();
     let administrator = cluster.nodes[0].client();
     let active_port = move || port(&addresses[administrator.active_node("QM1")?]);
-    let replicated = Replicated::new(&cluster.launcher().path("certs"), active_port)?;
+    let replicated = Replicated::new(&cluster.launcher().path("certs"), ports?, active_port)?;
     let client = FerryMq::replicated(replicated)?;
     Ok((Box::new(client), processes(&mut cluster.nodes)))
 }
