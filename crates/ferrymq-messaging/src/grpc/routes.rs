@@ -51,7 +51,7 @@ pub fn application_routes(
     .route_layer(axum::middleware::map_response(describe_for_queues));
     messaging_routes(security, replication)
         .into_axum_router()
-        .route_service("/ferrymq.queues.v1.Queues/{*rest}", queues)
+        .route_service("/ferrymq.queues.v1.Queues/{*rest}", Routes::from(queues))
         .route_service("/grpc.reflection.v1.ServerReflection/{*rest}", reflection)
         .route_service(
             "/grpc.reflection.v1alpha.ServerReflection/{*rest}",
