@@ -176,6 +176,8 @@ class Site:
         cluster.mqsc(
             "QM1",
             *(f"DEFINE QLOCAL({it}) DEFPSIST(YES)" for it in [*SOURCES, *BACKOUT, "OPEN"]),
+            # A blocking connection sends no heartbeats while another is in use.
+            "ALTER CHANNEL(APP.AMQP) CHLTYPE(AMQP) AMQPKA(0)",
             "DEFINE QLOCAL(DLQ.PAY.A) USAGE(DLQ)",
             "DEFINE REDELIVERY('PAY.A') MAXFAIL(5) DLQMODE(INDIVIDUAL)",
             "SET AUTHREC PROFILE(OPEN) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(PUT,DSP)",

@@ -180,7 +180,7 @@ async fn a_message_returns_after_a_nack_a_lease_or_a_refused_reply() {
     nodes
         .define(1, "ALTER QLOCAL(Q) BOTHRESH(5) BOQNAME(FAILED)")
         .await;
-    nodes.expect_logged(&["FMQ92", "AMQ7"]);
+    nodes.expect_logged(&["FMQ9021W"]);
     let stub = Stub::connect(&nodes, 1, "app").await;
     stub.send(send_request("1", "Q", "x")).await.unwrap();
     let brief = pb::ReceiveRequest {

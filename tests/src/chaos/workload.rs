@@ -243,7 +243,10 @@ impl World {
         };
         let name = format!("QM{number}");
         loop {
-            let client = Client::connect(&options).await?.with_queue_manager(&name);
+            let client = Client::connect(&options)
+                .await?
+                .with_queue_manager(&name)
+                .with_redirect(true);
             loop {
                 match client.handshake().await {
                     Ok(_) => return Ok((node, client)),

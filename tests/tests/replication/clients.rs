@@ -68,7 +68,10 @@ async fn standby_names_the_active_replica(site: &Site) {
     eventually(async || {
         let active = site.in_sync().await;
         let client = Box::pin(Connector::new(site.options((active + 1) % 3, "QM1")).client()).await;
-        let answer = client.map_err(|error| error.to_string())?.handshake().await;
+        let client = client
+            .map_err(|error| error.to_string())?
+            .with_redirect(true);
+        let answer = client.handshake().await;
         match answer {
             Err(error)
                 if error.reason().get() == 2543
@@ -94,8 +97,8 @@ async fn clients_learn_all_addresses(site: &Site, via: usize) {
     .await;
 }
 
-/// Writes a CCDT whose address and SSLPEER are those of one standby. Returns its path and the active node's common name.
-async fn pin_a_standby(site: &Site) -> (String, String) {
+/// Writes a CCDT whose address and SSLPEER are those of one standby. Returns its path.
+async fn pin_a_standby(site: &Site) -> String {
     let active = site.in_sync().await;
     let standby = (active + 1) % 3;
     let generated = std::fs::read_to_string(site.nodes.path("ccdt.json")).expect("read the CCDT");
@@ -105,42 +108,26 @@ async fn pin_a_standby(site: &Site) -> (String, String) {
     entry["transmissionSecurity"]["certificatePeerName"] = format!("CN=QM{}", standby + 1).into();
     let path = site.nodes.path("pinned.json");
     std::fs::write(&path, format!(r#"{{"channel": [{entry}]}}"#)).expect("write the CCDT");
-    (path.display().to_string(), format!("CN=QM{}", active + 1))
+    path.display().to_string()
 }
 
-async fn clients_report_that_sslpeer_excludes_the_active_replica(site: &Site) {
-    eventually(async || {
-        let (ccdt, active) = pin_a_standby(site).await;
-        let check = |text: String| {
-            let parts = ["2543)", "2398)", &active];
-            let last_line = text.lines().last().unwrap_or_default();
-            parts
-                .iter()
-                .all(|part| last_line.contains(part))
-                .then_some(())
-                .ok_or(text)
-        };
-        let mut options = site.options(0, "QM1");
-        options.route = Route::Ccdt(CcdtSource::file(&ccdt));
-        options.connect_timeout = Duration::from_millis(500);
-        let error = Box::pin(Connection::connect(options))
-            .await
-            .err()
-            .ok_or("connected")?;
-        check(format!("{}: {error}", error.reason()))?;
+async fn a_standby_relays_clients_whose_sslpeer_excludes_the_active_replica(site: &Site) {
+    let ccdt = pin_a_standby(site).await;
+    let mut options = site.options(0, "QM1");
+    options.route = Route::Ccdt(CcdtSource::file(&ccdt));
+    let connection = Box::pin(Connection::connect(options)).await;
+    connection.expect("a relayed connection").close().await;
 
-        // `start_python` reports the skip.
-        let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
-            return Ok(());
-        };
-        let script =
-            "import ferrymq, sys; ferrymq.connect('QM1', ccdt=sys.argv[1], connect_timeout=0.5)";
-        let mut command = Command::new(python);
-        site.identify(command.args(["-c", script, &ccdt]), "app");
-        let output = tokio::process::Command::from(command).output().await;
-        check(text(&output.expect("run Python").stderr))
-    })
-    .await;
+    // `start_python` reports the skip.
+    let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
+        return;
+    };
+    let script = "import ferrymq, sys; ferrymq.connect('QM1', ccdt=sys.argv[1], connect_timeout=120, heartbeat_timeout=120).close()";
+    let mut command = Command::new(python);
+    site.identify(command.args(["-c", script, &ccdt]), "app");
+    let output = tokio::process::Command::from(command).output().await;
+    let output = output.expect("run Python");
+    assert!(output.status.success(), "{}", text(&output.stderr));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,10 +144,7 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
     )
     .await;
     standby_names_the_active_replica(&site).await;
-    Box::pin(clients_report_that_sslpeer_excludes_the_active_replica(
-        &site,
-    ))
-    .await;
+    Box::pin(a_standby_relays_clients_whose_sslpeer_excludes_the_active_replica(&site)).await;
     let members = json(&site.run(0, &["cluster", "members", "-ojson"]).await);
     assert_eq!(
         members["members"][1]["replicas"],

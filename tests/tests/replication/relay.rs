@@ -33,12 +33,6 @@ async fn one_connection_to_a_standby_outlasts_a_frozen_and_a_killed_node() {
     let (first, _) = group.active().await;
     let entry = group.others(first)[0];
     let stub = Stub::connect(&group.nodes, entry, "app").await;
-    // The cluster has three queue managers.
-    assert_eq!(
-        refusal(stub.send(send_request("1", "Q", "x")).await),
-        (Code::NotFound, 2058)
-    );
-    let stub = stub.of("QM1");
     let send = async |id| {
         repeating(async || stub.send(send_request(id, "Q", "x")).await)
             .await
@@ -103,7 +97,13 @@ async fn the_rules_of_a_channel_see_the_client_and_not_the_node() {
         .mqsc("ALTER CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLPEER('CN=other')")
         .await;
     group.nodes.wait_logged(1, "FMQ9410W").await;
-    let stub = Stub::connect(&group.nodes, 2, "other").await.of("QM1");
+    let unnamed = Stub::connect(&group.nodes, 2, "other").await;
+    // At another node, a repeat would reach another queue manager.
+    assert_eq!(
+        refusal(unnamed.send(send_request("1", "Q", "x")).await),
+        (Code::NotFound, 2058)
+    );
+    let stub = unnamed.of("QM1");
     eventually(async || other.handshake().await.map_err(|error| error.to_string())).await;
 
     group.kill(1);
@@ -165,7 +165,7 @@ async fn a_forged_or_looping_relay_is_refused() {
     let group = Group::start_on(Nodes::prepare(2, true).await).await;
     let nodes = &group.nodes;
     nodes.expect_logged(REFUSALS);
-    nodes.expect_logged(&["FMQ9423W"]);
+    nodes.expect_logged(&["FMQ9423W", "AMQ9519E"]);
     let request = |node, queue_manager: &str, chain: Vec<Vec<u8>>| RelayRequest {
         node,
         client: Some(RelayClient {
