@@ -227,13 +227,19 @@ impl Server {
             .queue_manager(chosen.or(request.hostname.as_deref()));
         self.gate.check_port(request, default.as_deref())?;
         self.gate.check_case(request, default.as_deref())?;
-        let visit = self.groups.visit(request, default.as_deref())?;
+        let kind = self
+            .gate
+            .relay_kind(request)
+            .filter(|_| peer.tls && peer.relayed.is_none());
+        let visit = self
+            .groups
+            .visit(request, default.as_deref(), kind.is_some())?;
         let name = visit.as_ref().map(|it| it.member().clone());
         let name = name.or_else(|| Some(default?.attributes.name.clone()));
         if let Some(name) = name
             .as_ref()
             .filter(|name| self.relays.is_needed(peer, name))
-            && let Some(kind) = self.gate.relay_kind(request)
+            && let Some(kind) = kind
         {
             let until = tokio::time::Instant::now() + HOLD;
             match self

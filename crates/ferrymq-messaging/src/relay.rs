@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) const HOLD: Duration = Duration::from_secs(5);
 
 /// How often the place of a queue manager is looked up in this node's memory.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long the relays to a queue manager's former node stay open for its last answers.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
@@ -42,6 +42,8 @@ pub struct Relays {
     routes: Mutex<BTreeMap<(QueueManagerName, u64), Route>>,
     /// By the id of the node that relays to this one.
     entry_stops: Mutex<BTreeMap<u64, CancellationToken>>,
+    /// When a refusal was last logged.
+    logged_at: Mutex<Option<Instant>>,
 }
 
 /// What the relays to one queue manager on one node share.
@@ -75,6 +77,7 @@ impl Relays {
             inlets: OnceLock::new(),
             routes: Mutex::default(),
             entry_stops: Mutex::default(),
+            logged_at: Mutex::default(),
         })
     }
 
@@ -83,7 +86,7 @@ impl Relays {
         self.inlets.get_or_init(|| (mq, amqp));
     }
 
-    pub const fn replication(&self) -> &Arc<Replication> {
+    pub(crate) const fn replication(&self) -> &Arc<Replication> {
         &self.replication
     }
 
@@ -111,7 +114,7 @@ impl Relays {
     }
 
     /// The other node that runs a queue manager, as far as this one knows.
-    pub fn other_node(&self, name: &QueueManagerName) -> Option<Member> {
+    fn other_node(&self, name: &QueueManagerName) -> Option<Member> {
         let host = self.replication.host();
         let home = host.metadata().definitions().queue_managers.get(name)?.node;
         let status = self.replication.status(name);

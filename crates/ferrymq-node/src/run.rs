@@ -517,7 +517,7 @@ async fn serve(
         autoconfig::run(server).await?;
         placement::replicate_configured(node.replication()).await?;
     }
-    let (mut reporter, routes) = mq_routes(server, &relays, &receipts).await;
+    let (mut reporter, routes) = mq_routes(server, &receipts).await;
     let web = match web {
         Some(web) => {
             let placement = Arc::new(AdminService::new(server.clone(), Callers::Administrators));
@@ -607,7 +607,6 @@ fn with_administration(routes: Routes, admin: &AdminService) -> Routes {
 
 async fn mq_routes(
     server: &Arc<CommandServer>,
-    relays: &Arc<Relays>,
     receipts: &Arc<Receipts>,
 ) -> (HealthReporter, Routes) {
     let (security, replication) = (server.security(), server.replication());
@@ -627,6 +626,6 @@ async fn mq_routes(
     let routes = security::guard(security, routes)
         .add_service(health_service)
         .add_service(BalancingService::server(server.queue_managers()))
-        .add_service(DiscoveryService::server(relays));
+        .add_service(DiscoveryService::server(replication));
     (health, routes)
 }

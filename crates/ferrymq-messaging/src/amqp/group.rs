@@ -216,6 +216,7 @@ impl Groups {
         self: &Arc<Self>,
         request: &OpenRequest,
         default: Option<&QueueManager>,
+        may_relay: bool,
     ) -> Result<Option<Visit>, Error> {
         let virtual_host = request.hostname.as_deref().unwrap_or_default();
         let group = virtual_host.strip_prefix('*');
@@ -248,8 +249,16 @@ impl Groups {
             Some(it) => Origin::Left(it.clone()),
         };
         let known = known.filter(|_| origin == Origin::Returned);
+        // A client that is relayed could not follow a redirect from this member to its home.
+        let any_local = members
+            .iter()
+            .filter(|_| may_relay)
+            .find_map(|it| self.local(it));
         let is_home = |member: &QueueManagerName| {
-            let table = self.local(member).and_then(|it| it.homes().table());
+            let table = self
+                .local(member)
+                .or_else(|| any_local.clone())
+                .and_then(|it| it.homes().table());
             table.is_some_and(|it| {
                 it.get(&HomeKey::ClientId(id.clone()))
                     .is_some_and(|home| home.is_active_on(member))

@@ -58,18 +58,22 @@ impl Caller {
         (self.queue_manager_name().clone(), self.user().to_owned())
     }
 
-    /// The id of the queue manager, the unit of work, and the time before it began.
-    fn receipt(&self, id: UnitOfWorkId, begun: Timestamp) -> String {
+    /// The id of the queue manager, the unit of work, and the time of the delivery.
+    fn receipt(&self, id: UnitOfWorkId, issued: Timestamp) -> String {
         let own = self.definitions().attributes.id;
-        format!("{own}.{}.{}", hex::encode(id.as_bytes()), begun.as_millis())
+        format!(
+            "{own}.{}.{}",
+            hex::encode(id.as_bytes()),
+            issued.as_millis()
+        )
     }
 
     fn read_receipt(&self, receipt: &str) -> Result<(UnitOfWorkId, Timestamp), CallError> {
-        let parsed = receipt.rsplit_once('.').and_then(|(rest, begun)| {
+        let parsed = receipt.rsplit_once('.').and_then(|(rest, issued)| {
             let id = UnitOfWorkId::from_slice(&hex::decode(rest.rsplit_once('.')?.1).ok()?)?;
-            Some((id, Timestamp::from_millis(begun.parse().ok()?)))
+            Some((id, Timestamp::from_millis(issued.parse().ok()?)))
         });
-        let own = parsed.filter(|(id, begun)| self.receipt(*id, *begun) == receipt);
+        let own = parsed.filter(|(id, issued)| self.receipt(*id, *issued) == receipt);
         own.ok_or_else(|| {
             let text = "this queue manager has issued no such receipt; pass the receipt of Receive unchanged, to the same queue manager";
             self.error(Failure::from(ReasonCode::UOW_NOT_AVAILABLE).explained(text))
@@ -77,7 +81,7 @@ impl Caller {
     }
 
     fn expired(&self) -> CallError {
-        let text = "the receipt has expired or was lost in a restart or failover, so nothing was done and the message is delivered again; if the work needs more time, raise lease_ms";
+        let text = "the receipt has expired, was lost in a restart or failover, or is another user's, so nothing was done and the message is delivered again; if the work needs more time, raise lease_ms";
         self.error(Failure::from(ReasonCode::BACKED_OUT).explained(text))
     }
 }
@@ -114,7 +118,7 @@ impl Receipts {
         lease: Duration,
     ) -> Result<Option<(Shown, String)>, CallError> {
         let fail = |failure| caller.error(failure);
-        let (id, begun) = (ids::random_unit_of_work().map_err(fail)?, caller.now());
+        let id = ids::random_unit_of_work().map_err(fail)?;
         call.request.syncpoint = Some(id);
         let (get, reading) = caller.get_request(call).map_err(fail)?;
         let Source::Queue(queue) = get.source.clone() else {
@@ -135,7 +139,7 @@ impl Receipts {
         let Found::Message(shown) = caller.found(reply, reading)? else {
             return Ok(None);
         };
-        let (key, receipt) = ((caller.owner(), id), caller.receipt(id, begun));
+        let (key, receipt) = ((caller.owner(), id), caller.receipt(id, caller.now()));
         let (receipts, expiring) = (self.clone(), key.clone());
         let mut open = self.open.lock();
         let timer = tokio::spawn(async move {
@@ -182,10 +186,10 @@ impl Receipts {
         receipt: &str,
         puts: Vec<PutCall>,
     ) -> Result<(), CallError> {
-        let (id, begun) = caller.read_receipt(receipt)?;
+        let (id, issued) = caller.read_receipt(receipt)?;
         let held = self.open.lock().remove(&(caller.owner(), id));
         let Some(mut held) = held else {
-            let outcome = caller.resolve("", id, caller.now().since(begun)).await?;
+            let outcome = caller.resolve("", id, caller.now().since(issued)).await?;
             return match outcome.row.map(|row| row.outcome) {
                 Some(UnitOfWorkOutcome::Committed) => Ok(()),
                 Some(UnitOfWorkOutcome::BackedOut) => Err(caller.expired()),

@@ -90,7 +90,16 @@ impl QueuesService {
         request: &Request<T>,
     ) -> Result<(Caller, ReceiveLimit), Status> {
         let name = queue_manager(self.messaging.replication.host(), request).map_err(refusal)?;
-        self.messaging.connect(request, name.as_str()).await
+        let connected = self.messaging.connect(request, name.as_str()).await;
+        connected.map_err(|status| match CallError::from_status(&status).reason {
+            // It exists, and has just moved to another node.
+            ReasonCode::Q_MGR_NAME_ERROR => refusal(CallError::new(
+                ReasonCode::Q_MGR_NOT_AVAILABLE,
+                None,
+                Some(name.to_string()),
+            )),
+            _ => status,
+        })
     }
 }
 

@@ -10,7 +10,7 @@ use axum::http::{self, HeaderMap, HeaderValue};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use ferrymq_proto::member_v1::RelayKind;
-use ferrymq_proto::status::CallError;
+use ferrymq_proto::status::{CallError, REASON_KEY};
 use ferrymq_runtime::error::call_error_with;
 use ferrymq_runtime::host::Host;
 use ferrymq_runtime::network::CONNECT_TIMEOUT;
@@ -35,8 +35,19 @@ use super::{QUEUE_MANAGER_KEY, default_name, queues};
 use crate::relay::{HOLD, Relays, Unrelayed};
 
 /// Marks a call of `Discovery` whose client would be relayed.
-#[derive(Debug, Clone, Copy)]
-pub struct MayRelay;
+#[derive(Debug, Clone)]
+pub struct MayRelay(Arc<Relays>, PeerInfo);
+
+impl MayRelay {
+    /// Opens the client's relay. That fails for a node that has died, or whose release has no relays.
+    pub async fn reaches(&self, name: &QueueManagerName) -> bool {
+        let Self(relays, peer) = self;
+        relays.is_needed(peer, name)
+            && Box::pin(link(relays, name, peer.clone(), Duration::ZERO))
+                .await
+                .is_ok()
+    }
+}
 
 /// The relays of one client connection.
 #[derive(Default)]
@@ -60,8 +71,12 @@ async fn serve(State(relays): State<Arc<Relays>>, request: Request, next: Next) 
     let (uri, host) = (head.uri.clone(), relays.replication().host());
     let (service, method) = uri.path().rsplit_once('/').unwrap_or_default();
     let is_queues = service == "/ferrymq.queues.v1.Queues";
-    if service == "/ferrymq.v1.Discovery" && accepts_relay(host, &head) {
-        head.extensions.insert(MayRelay);
+    if service == "/ferrymq.v1.Discovery"
+        && accepts_relay(host, &head)
+        && let Some(peer) = head.extensions.get::<PeerInfo>()
+    {
+        head.extensions
+            .insert(MayRelay(relays.clone(), peer.clone()));
     }
     let is_messaging = matches!(service, "/ferrymq.v1.Messaging" | "/ferrymq.v1.Balancing");
     if is_queues || (is_messaging && accepts_relay(host, &head)) {
@@ -166,6 +181,16 @@ impl Link {
             return broken().to_descriptive_status().into_http();
         };
         let (head, body) = response.into_parts();
+        let reason = head
+            .headers
+            .get(REASON_KEY)
+            .and_then(|it| it.to_str().ok()?.parse().ok());
+        if let Some(ReasonCode::STANDBY_Q_MGR | ReasonCode::Q_MGR_NOT_AVAILABLE) =
+            reason.map(ReasonCode::new)
+        {
+            // The next call waits for the successor.
+            self.outdated.cancel();
+        }
         if body.is_end_stream() {
             return Response::from_parts(head, Body::empty());
         }

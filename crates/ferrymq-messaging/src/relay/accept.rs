@@ -8,13 +8,16 @@ use ferrymq_runtime::network::CONNECT_TIMEOUT;
 use ferrymq_runtime::security::subject;
 use ferrymq_transport::{Arriving, PeerIo, Relayed, RelayedClient, ServeStream};
 use ferrymq_types::QueueManagerName;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::warn;
 
 use super::{Relays, read_header, write_header};
 
 /// How long a relay waits for a takeover to finish before the entry node must ask again.
 const START_WAIT: Duration = Duration::from_secs(1);
+
+/// A refused client may try again with each call.
+const LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 fn refusal(text: impl Into<String>, may_pass: bool) -> RelayAnswer {
     let refusal = text.into();
@@ -53,13 +56,22 @@ impl Relays {
                 Ok(())
             }
             Err(answer) => {
-                if !answer.may_pass {
+                if !answer.may_pass && self.may_log() {
                     let (address, subject) = (io.peer().address, subject(io.peer()));
                     warn!(id = "FMQ9423W", %address, subject, cause = answer.refusal, "relay refused");
                 }
                 write_header(&mut io, &answer).await
             }
         }
+    }
+
+    fn may_log(&self) -> bool {
+        let mut logged_at = self.logged_at.lock();
+        let is_due = logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL);
+        if is_due {
+            *logged_at = Some(Instant::now());
+        }
+        is_due
     }
 
     async fn admit(&self, node: u64, client: RelayClient) -> Result<Arriving, RelayAnswer> {

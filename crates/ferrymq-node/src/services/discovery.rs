@@ -7,7 +7,6 @@ use ferrymq_cluster::replication::Replication;
 use ferrymq_cluster::replication::location::location;
 use ferrymq_messaging::grpc::default_name;
 use ferrymq_messaging::grpc::relay::MayRelay;
-use ferrymq_messaging::relay::{POLL_INTERVAL, Relays};
 use ferrymq_proto::v1;
 use ferrymq_proto::v1::discovery_server::{Discovery, DiscoveryServer};
 use ferrymq_runtime::server_trait::{apply, grpc_service};
@@ -19,16 +18,18 @@ use super::channel::Wish;
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
+/// How often a waiting call tries to open a relay.
+const RELAY_INTERVAL: Duration = Duration::from_millis(200);
+
 /// A request holds two short names, and its caller is not authenticated.
 const REQUEST_BYTES_MAX: usize = 1024;
 
 #[derive(Debug)]
-pub(crate) struct DiscoveryService(Arc<Replication>, Arc<Relays>);
+pub(crate) struct DiscoveryService(Arc<Replication>);
 
 impl DiscoveryService {
-    pub(crate) fn server(relays: &Arc<Relays>) -> DiscoveryServer<Self> {
-        DiscoveryServer::new(Self(relays.replication().clone(), relays.clone()))
-            .max_decoding_message_size(REQUEST_BYTES_MAX)
+    pub(crate) fn server(replication: &Arc<Replication>) -> DiscoveryServer<Self> {
+        DiscoveryServer::new(Self(replication.clone())).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
 
     fn queue_manager(&self, whole: &Request<v1::LocateRequest>) -> Option<QueueManagerName> {
@@ -55,30 +56,34 @@ impl Discovery for DiscoveryService {
         request: Request<v1::LocateRequest>,
     ) -> Result<Response<v1::LocateResponse>, Status> {
         // Message channels are never relayed.
-        let may_relay = request.extensions().get::<MayRelay>().is_some()
-            && request.get_ref().channel.is_empty();
+        let relay = request.extensions().get::<MayRelay>();
+        let relay = relay.filter(|_| request.get_ref().channel.is_empty());
         let name = self.queue_manager(&request);
         let (replication, request) = (&self.0, request.get_ref());
-        let current = || {
-            let name = name.as_ref()?;
-            let mut location = location(replication, name)?;
-            if may_relay && !location.active && self.1.other_node(name).is_some() {
-                (location.active, location.epoch) = (true, replication.status(name)?.epoch);
-            }
-            Some(location)
-        };
         let deadline = Instant::now() + WAIT_MAX.min(Duration::from_millis(request.wait_ms.into()));
         let mut changes = replication.queue_managers().role_changes();
-        while current().is_some_and(|now| !now.active || now.epoch < request.min_epoch) {
+        let location = loop {
+            let mut location = name.as_ref().and_then(|name| location(replication, name));
+            if let (Some(location), Some(name), Some(relay)) = (&mut location, &name, relay)
+                && let Some(epoch) = replication.status(name).map(|it| it.epoch)
+                && epoch >= request.min_epoch
+                && relay.reaches(name).await
+            {
+                (location.active, location.epoch) = (true, epoch);
+            }
+            let waits = location
+                .as_ref()
+                .is_some_and(|it| !it.active || it.epoch < request.min_epoch);
+            if !waits || Instant::now() >= deadline || replication.host().is_stopping() {
+                break location;
+            }
             tokio::select! {
                 Ok(()) = changes.changed() => {}
-                () = sleep(POLL_INTERVAL), if may_relay => {}
-                () = sleep_until(deadline) => break,
-                () = replication.host().cancelled() => break,
+                () = sleep(RELAY_INTERVAL), if relay.is_some() => {}
+                () = sleep_until(deadline) => {}
+                () = replication.host().cancelled() => {}
             }
-        }
-        Ok(Response::new(v1::LocateResponse {
-            location: current(),
-        }))
+        };
+        Ok(Response::new(v1::LocateResponse { location }))
     }
 }
