@@ -1,4 +1,5 @@
 # call METHOD: reads JSON requests from stdin and prints one JSON response per line.
+# It needs grpcurl, jq and the variables of app.env. ADDRESS names a node.
 set -euo pipefail
 call() {
   grpcurl -cacert "$FERRYMQ_CA" -cert "$FERRYMQ_CERT" -key "$FERRYMQ_KEY" \
