@@ -143,6 +143,9 @@ class Site:
     def start(self, stack: ExitStack, name: str, mode: str, queue: str) -> Program:
         folder, command = self.commands[name]
         address = self.addresses["amqp" if name == "JMS" else "mq"]
+        if name == "NODE":
+            # grpc-js makes the host the TLS server name, which must not be an IP address.
+            address = address.replace("127.0.0.1", "localhost")
         environment = self.cluster.environment("app")
         del environment["MQCCDTURL"]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
@@ -191,8 +194,10 @@ def site() -> Iterator[Site]:
     if not (shutil.which("haproxy") and EXAMPLES.is_dir() and (INSTALLED / "jms").is_dir()):
         unavailable("one address", "`cargo xtask test --all` installs HAProxy and the clients")
     with Cluster(3, "--replicas=3", "--qmgrs=PAY", election_timeout=QUICK) as cluster:
-        if os.environ.get("FERRYMQ_DEFAULT_TIMEOUTS") == "1":
-            for node in cluster.nodes:
+        for number, node in enumerate(cluster.nodes):
+            # The Python client goes straight to the active node if it can. Nothing listens here.
+            node.configure("advertise", f'address = "127.0.0.1:{cluster.spare_port - number}"')
+            if os.environ.get("FERRYMQ_DEFAULT_TIMEOUTS") == "1":
                 timeouts = r"(?m)^(election_timeout|heartbeat) = .*\n"
                 node.config.write_text(re.sub(timeouts, "", node.config.read_text()))
         cluster.start()
@@ -218,7 +223,7 @@ def test_an_example_replies_to_an_order_and_fails_at_a_teapot(site: Site, name: 
         worker.thread.start()
         site.wait(lambda: worker.orders("shipped"), ["kettle"])
         reply = json.loads(site.admin("get", "SHIPMENTS", "-o", "ndjson"))
-        assert (reply["body"], reply["correlation_id"]) == ("shipped kettle", kettle["message_id"])
+        assert (reply["body"], reply["correl_id"]) == ("shipped kettle", kettle["message_id"])
         site.wait(lambda: [it["body"] for it in site.messages("ORDERS.BACKOUT")], ["teapot"])
         assert "no teapots" in site.admin("dlq", "groups")
 
