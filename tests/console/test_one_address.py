@@ -15,7 +15,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
-from itertools import count, pairwise
+from itertools import count
 from pathlib import Path
 from threading import Event, Thread
 
@@ -38,6 +38,8 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 JAVA += ["--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"]
 # Seconds between the orders of a sender.
 PAUSE = 0.05
+# A sender stays at most so many orders ahead of its worker, or a slow machine would never catch up.
+BACKLOG_MAX = 10
 
 
 class Program:
@@ -46,13 +48,18 @@ class Program:
     def __init__(self, name: str, mode: str, process: subprocess.Popen[str]) -> None:
         self.name, self.title, self.process = name, f"{name} {mode}", process
         self.thread = Thread(target=self.feed if mode == "send" else self.read, daemon=True)
-        self.lines: list[tuple[float, str, str]] = []
+        self.lines: list[tuple[str, str]] = []
+        # From when until when each line was awaited.
+        self.waits: list[tuple[float, float]] = []
+        self.worker: Program | None = None
         self.stopping = Event()
 
     def read_line(self) -> bool:
+        start = time.monotonic()
         word, _, order = self.process.stdout.readline().strip().partition(" ")
         if word:
-            self.lines.append((time.monotonic(), word, order))
+            self.waits.append((start, time.monotonic()))
+            self.lines.append((word, order))
         return bool(word)
 
     def read(self) -> None:
@@ -64,15 +71,19 @@ class Program:
         with suppress(BrokenPipeError), self.process.stdin as orders:
             for number in count():
                 print(f"{self.name}-{number}", file=orders, flush=True)
-                if not self.read_line() or self.stopping.wait(PAUSE):
-                    break
+                if not self.read_line():
+                    return
+                while not self.stopping.wait(PAUSE):
+                    if number - len(self.worker.lines) < BACKLOG_MAX:
+                        break
+                else:
+                    return
 
     def orders(self, word: str) -> list[str]:
-        return [order for _, said, order in self.lines if said == word]
+        return [order for said, order in self.lines if said == word]
 
     def longest_wait(self, start: float, end: float) -> float:
-        times = pairwise(at for at, _, _ in self.lines)
-        return max(after - before for before, after in times if after > start and before < end)
+        return max(until - since for since, until in self.waits if until > start and since < end)
 
 
 class Site:
@@ -233,6 +244,9 @@ def test_each_order_is_shipped_once_while_each_node_is_restarted_and_killed(site
         senders = [site.start(stack, name, "send", WORKER_FOR[name]) for name in CLIENTS]
         workers = {name: site.start(stack, name, "work", name) for name in CLIENTS}
         programs = [*senders, *workers.values()]
+        for sender in senders:
+            sender.worker = workers[WORKER_FOR[sender.name]]
+            stack.callback(sender.stopping.set)
         for program in programs:
             program.thread.start()
         site.wait_for_progress(programs)
@@ -264,7 +278,7 @@ def test_each_order_is_shipped_once_while_each_node_is_restarted_and_killed(site
             sender.thread.join()
 
         def unreported(sender: Program) -> set[str]:
-            reported = {order for _, _, order in workers[WORKER_FOR[sender.name]].lines}
+            reported = {order for _, order in sender.worker.lines}
             return set(sender.orders("sent")) - reported
 
         site.wait(lambda: set().union(*map(unreported, senders)), set())
