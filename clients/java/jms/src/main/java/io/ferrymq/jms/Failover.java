@@ -14,6 +14,7 @@ import org.apache.qpid.jms.provider.AsyncResult;
 import org.apache.qpid.jms.provider.Provider;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.ProviderFutureFactory;
+import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
 import org.apache.qpid.jms.provider.exceptions.ProviderSendTimedOutException;
 import org.apache.qpid.jms.provider.failover.FailoverProvider;
 
@@ -94,6 +95,14 @@ final class Failover extends FailoverProvider {
                 attempts.add(new Attempt(wire.origin(), System.nanoTime()));
             }
             provider.send(envelope, this);
+        }
+
+        /** Gives the node's refusal of a repeat its error code. */
+        @Override
+        public void onFailure(ProviderException failure) {
+            String text = failure.getMessage();
+            boolean isInDoubt = !(failure instanceof ProviderIOException) && Reason.IN_DOUBT.equals(Reason.of(text, ""));
+            super.onFailure(isInDoubt ? new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)) : failure);
         }
 
         /** Null if that queue manager can recognise a repeat. */
