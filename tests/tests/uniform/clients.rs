@@ -105,7 +105,7 @@ async fn readers_follow_an_ordered_queue(nodes: &Nodes) {
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_rust_the_command_line_and_jms_see_one_queue_manager() {
     let mut nodes = Nodes::init(&["--uniform"]).await.with_elections();
-    nodes.expect_logged(&["client id billing", "FMQ9020W", "FMQ9001E"]);
+    nodes.expect_logged(&["client id billing", "FMQ9020W", "FMQ9001E", "AMQ8077W"]);
     nodes.start_each(Nodes::start).await;
     for number in nodes.numbers() {
         nodes.wait_logged(number, "FMQ9043I").await;

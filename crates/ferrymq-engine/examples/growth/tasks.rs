@@ -128,7 +128,7 @@ mod tests {
         replication/copies::local replication/definitions::check_successor replication/failover_wait::wait_for_active
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
         replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in security/gateway::sign_in_with_code
-        amqp/wire::relay application/receipts::receive relay::follow relay::open
+        application/receipts::receive relay::follow relay::open
         services/balancing::next_move services/discovery::locate services/dlq/failover::next services/dlq/pages::wait
         grpc/session::read services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled

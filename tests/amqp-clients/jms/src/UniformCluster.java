@@ -106,16 +106,16 @@ class UniformCluster extends Cases {
     }
 
     @Test
-    void onlyAClientThatWouldBeAdmittedIsRedirected() throws Exception {
-        String id = "&jms.clientID=" + name;
+    void aRelayedClientIsJudgedByItsMember() throws Exception {
+        String id = "&jms.clientID=billing" + name;
         try (Connection first = through(NODES.get(0), id)) {
             String other = NODES.get((indexOf(first) + 1) % NODES.size()) + "?amqp.vhost=*UNIFORM" + id;
             Callable<String> refusal = () -> assertThrows(JMSException.class, () -> started(other)).getMessage();
-            Node.eventually(true, () -> refusal.call().matches(".*does not run on this node.*redirect.*"));
+            Node.eventually(true, () -> refusal.call().contains("has the client id"));
             String record = "SET AUTHREC OBJTYPE(QMGR) GROUP('Applications') ";
             Node.mqsc(record + "AUTHRMV(CONNECT)");
             try {
-                Node.eventually(true, () -> refusal.call().matches("2035.*forced.*"));
+                Node.eventually(true, () -> refusal.call().startsWith("2035"));
             } finally {
                 for (String qmgr : List.of("QM1", "QM2", "QM3")) {
                     Node.ferrymq("mqsc", qmgr, "-e", record + "AUTHADD(CONNECT)");

@@ -151,7 +151,9 @@ class Connecting {
         for (Map.Entry<String, String> row : Map.of("no", "2009", "queueManager", "2556").entrySet()) {
             try (Relay relay = new Relay()) {
                 String management = "\"connectionManagement\": {\"defaultReconnect\": \"" + row.getKey() + "\"}, \"type\"";
-                FerryConnectionFactory factory = Site.factory(Site.table(Site.entry(relay.address(), "").replace("\"type\"", management)), "*QM1");
+                String entry = Site.entry(relay.address(), "").replace("\"type\"", management);
+                // With one address, the second node would relay the client to QM1.
+                FerryConnectionFactory factory = Site.factory(Site.table(entry, entry), "*QM1");
                 factory.setReconnectTimeout(0);
                 assertEquals(row.getValue(), failureAfterCut(factory, relay, Site.listener(2, "mq")).getErrorCode());
             }

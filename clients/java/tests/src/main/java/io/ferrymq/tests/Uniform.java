@@ -26,11 +26,15 @@ import org.junit.jupiter.api.Test;
 /** The members of a uniform cluster send the library to each other's listen.mq. */
 class Uniform {
     private static FerryConnectionFactory through(int node, String peerName) throws IOException {
-        return Site.factory(Site.table(Site.entry(Site.listener(node, "mq"), peerName).replace("\"QM1\"", "\"UNIFORM\"")), "*UNIFORM");
+        return Site.factory(Site.table(entry(node, peerName)), "*UNIFORM");
+    }
+
+    private static String entry(int node, String peerName) throws IOException {
+        return Site.entry(Site.listener(node, "mq"), peerName).replace("\"QM1\"", "\"UNIFORM\"");
     }
 
     @Test
-    void aClientIdFollowsItsHomeButNotPastSslPeer() throws Exception {
+    void aClientIdIsRelayedToItsHomeOrRedirectedWithinSslPeer() throws Exception {
         Site.harness("expect", "FMQ9420W");
         Topic topic = new JmsTopic("prices");
         try (JMSContext context = Site.factory(Site.CCDT, "QM2").createContext()) {
@@ -38,10 +42,11 @@ class Uniform {
             context.createDurableConsumer(topic, "sub").close();
             context.createProducer().send(topic, "kept");
         }
-        FerryConnectionFactory strict = through(1, "CN=QM1");
+        // With several addresses it is redirected.
+        FerryConnectionFactory strict = Site.factory(Site.table(entry(1, "CN=QM1"), entry(1, "CN=QM1")), "*UNIFORM");
         strict.setClientID("billing");
         Site.fails("2398", "CN=QM2", strict::createConnection);
-        try (JMSContext context = through(1, "OU=Nodes").createContext()) {
+        try (JMSContext context = through(1, "CN=QM1").createContext()) {
             context.setClientID("billing");
             assertEquals("kept", context.createDurableConsumer(topic, "sub").receiveBody(String.class, Site.PATIENCE));
         }
