@@ -315,6 +315,10 @@ async fn each_kind_of_bad_input_has_its_status_and_loses_nothing() {
             (Code::NotFound, 2058)
         );
     }
+    assert_eq!(
+        refusal(stub.receive(receive_request("", 0)).await),
+        (Code::InvalidArgument, 2046)
+    );
     let (first, _second) = (stub.next().await, stub.next().await);
     assert_eq!(
         refusal(stub.receive(receive_request("Q", 0)).await),

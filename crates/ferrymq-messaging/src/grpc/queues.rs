@@ -154,6 +154,9 @@ impl pb::queues_server::Queues for QueuesService {
         let deadline = Deadline::of(request.metadata());
         let (caller, limit) = self.connect(&request).await?;
         let (_, extensions, asked) = request.into_parts();
+        if asked.queue.is_empty() {
+            return Err(invalid(&caller)(wrong_field("set queue")));
+        }
         let lease = match asked.lease_ms {
             0 => LEASE_DEFAULT_MS,
             lease @ ..=LEASE_MAX_MS => lease,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ferrymq_proto::member_v1::{RelayAnswer, RelayClient, RelayKind, RelayRequest};
 use ferrymq_runtime::network::CONNECT_TIMEOUT;
 use ferrymq_runtime::security::subject;
+use ferrymq_runtime::text::shorten;
 use ferrymq_transport::{Arriving, PeerIo, Relayed, RelayedClient, ServeStream};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, timeout};
@@ -38,6 +39,7 @@ impl Relays {
         let host = self.replication.host();
         let request: RelayRequest = read_header(&mut io).await?;
         let is_amqp = request.client.as_ref().map(RelayClient::kind) != Some(RelayKind::Grpc);
+        let client = request.client.as_ref().map(|it| shorten(&it.address, 64));
         let other = Some(request.node).filter(|id| *id != host.config().node_id());
         let member = other.and_then(|id| host.metadata().member(id));
         let admitted = if !host.network().is_a_node(member.as_slice(), Some(io.peer())) {
@@ -58,7 +60,7 @@ impl Relays {
             Err(answer) => {
                 if !answer.may_pass && self.may_log() {
                     let (address, subject) = (io.peer().address, subject(io.peer()));
-                    warn!(id = "FMQ9423W", %address, subject, cause = answer.refusal, "relay refused");
+                    warn!(id = "FMQ9423W", %address, subject, client, cause = answer.refusal, "relay refused");
                 }
                 write_header(&mut io, &answer).await
             }

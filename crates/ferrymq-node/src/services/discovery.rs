@@ -11,7 +11,7 @@ use ferrymq_proto::v1;
 use ferrymq_proto::v1::discovery_server::{Discovery, DiscoveryServer};
 use ferrymq_runtime::server_trait::{apply, grpc_service};
 use ferrymq_types::{ChannelName, QueueManagerName};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tonic::{Request, Response, Status};
 
 use super::channel::Wish;
@@ -20,6 +20,9 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// How often a waiting call tries to open a relay.
 const RELAY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long even a call that does not wait may take to open a relay.
+const RELAY_WAIT_MIN: Duration = Duration::from_millis(500);
 
 /// A request holds two short names, and its caller is not authenticated.
 const REQUEST_BYTES_MAX: usize = 1024;
@@ -63,12 +66,17 @@ impl Discovery for DiscoveryService {
         let deadline = Instant::now() + WAIT_MAX.min(Duration::from_millis(request.wait_ms.into()));
         let mut changes = replication.queue_managers().role_changes();
         let location = loop {
-            let mut location = name.as_ref().and_then(|name| location(replication, name));
-            if let (Some(location), Some(name), Some(relay)) = (&mut location, &name, relay)
+            let mut relayed_epoch = None;
+            if let (Some(name), Some(relay)) = (&name, relay)
                 && let Some(epoch) = replication.status(name).map(|it| it.epoch)
                 && epoch >= request.min_epoch
-                && relay.reaches(name).await
             {
+                let until = deadline.max(Instant::now() + RELAY_WAIT_MIN);
+                let reaches = timeout_at(until, relay.reaches(name)).await;
+                relayed_epoch = (reaches == Ok(true)).then_some(epoch);
+            }
+            let mut location = name.as_ref().and_then(|name| location(replication, name));
+            if let (Some(location), Some(epoch)) = (&mut location, relayed_epoch) {
                 (location.active, location.epoch) = (true, epoch);
             }
             let waits = location
