@@ -75,6 +75,9 @@ def test_a_message_keeps_its_headers(rest: Http, cluster: Cluster) -> None:
     listed = rest.get(f"{url}list?limit=1").json()["messages"]
     assert listed == [{"messageId": message_id, "correlationId": "order 17", "format": "MQSTR"}]
     assert rest.get(url.replace("v3", "v2")).headers["ibm-mq-md-messageId"] == message_id[3:]
+    for spelling in [f"ID:{b'order 17'.hex()}", f"ID:{b'order 17'.hex():0<48}"]:
+        assert rest.get(url, params={"correlationId": spelling}).text == "grüße"
+    assert rest.get(url, params={"correlationId": "order 17" * 5}).status_code == 204
     got = rest.delete(url, params={"correlationId": "order 17"})
     assert got.text == "grüße"
     assert {name: got.headers[name] for name in headers} == headers

@@ -41,14 +41,16 @@ pub fn parse_wanted_id(text: &str) -> Result<Bytes, InvalidValue> {
     id.ok_or_else(|| InvalidValue(zeros.to_owned()))
 }
 
-/// An id as REST and the console take it: all 48 digits, perhaps behind `ID:`, or a `JMSMessageID`.
+/// An id as REST and the console take it: all 48 digits, or a `JMSMessageID`.
 ///
 /// # Errors
-/// As [`parse_wanted_id`], and for fewer digits.
+/// As [`parse_wanted_id`], for fewer digits without `ID:`, and for half a byte.
 pub fn parse_full_id(text: &str) -> Result<Bytes, InvalidValue> {
-    let digits = text.strip_prefix("ID:").unwrap_or(text);
-    let is_cut =
-        digits.len() != 2 * MessageId::LENGTH && digits.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_hex = |digits: &str| digits.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_cut = match text.strip_prefix("ID:") {
+        Some(digits) => digits.len() % 2 == 1 && is_hex(digits),
+        None => text.len() != 2 * MessageId::LENGTH,
+    };
     match parse_wanted_id(text) {
         Ok(id) if !is_cut => Ok(id),
         _ => Err(InvalidValue(
@@ -79,11 +81,12 @@ mod tests {
             ("ID:AMQP_NO_PREFIX:order-17", Id::String("order-17")),
             ("ID:AMQP_BINARY:0AFF", Id::Binary(vec![0x0a, 0xff])),
             ("ID:AMQP_ULONG:7", Id::Ulong(7)),
+            ("ID:616263313233", Id::String("abc123")),
         ] {
             assert_eq!(parse_id(shown).unwrap()[..], sent.to_native());
             assert_eq!(parse_full_id(shown), parse_id(shown));
         }
-        assert!(parse_id("ID:").is_err() && parse_full_id("ID:01").is_err());
+        assert!(parse_id("ID:").is_err() && parse_full_id("ID:012").is_err());
         assert!(parse_wanted_id("ID:AMQP_ULONG:0").is_err());
     }
 

@@ -6,29 +6,18 @@ use ferrymq_types::amqp::{Id, JmsView};
 use crate::condition::{Comparison, Condition, Operand};
 use crate::value::Value;
 
-/// How Qpid JMS shows a binary id, such as the `MsgId` of a native message. IBM MQ has only `ID:` before the digits.
-const BINARY: &str = "ID:AMQP_BINARY:";
-
 pub(crate) fn is_id(name: &str) -> bool {
     matches!(name, "JMSMessageID" | "JMSCorrelationID")
 }
 
-/// Whether two ids are equal, or are the two notations of one binary id.
+/// Whether two spellings stand for the same bytes.
 pub(crate) fn same_id(a: &str, b: &str) -> bool {
-    let is_notation_of = |qpid: &str, ibm: &str| {
-        let digits = qpid.strip_prefix(BINARY).zip(ibm.strip_prefix("ID:"));
-        digits.is_some_and(|(a, b)| a.eq_ignore_ascii_case(b) && is_hex(a))
-    };
-    a == b || is_notation_of(a, b) || is_notation_of(b, a)
+    a == b || id_key(a) == id_key(b)
 }
 
-fn is_hex(digits: &str) -> bool {
-    digits.len().is_multiple_of(2) && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
-}
-
-/// Equal for any two ids that are the [`same_id`], and usually the id's native form.
+/// The id's native form, except that more than 48 digits behind `ID:` are hashed as bytes, not as text.
 fn id_key(text: &str) -> [u8; 24] {
-    let digits = text.strip_prefix("ID:").filter(|digits| is_hex(digits));
+    let digits = text.strip_prefix("ID:").filter(|digits| !digits.is_empty());
     let bytes = digits.and_then(|digits| hex::decode(digits).ok());
     bytes
         .map_or_else(|| Id::from_text(text), Id::Binary)

@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use ferrymq_types::amqp::{
-    DEAD_LETTER_PREFIX, DELIVERY_TIME, Id, Item, JmsView, PROVIDER_PROPERTIES, Scalar,
-    TOPIC_PROPERTY, fact, field, is_native_name, jms_message_id, uuid_text, without_header,
+    DEAD_LETTER_PREFIX, DELIVERY_TIME, Item, JmsView, PROVIDER_PROPERTIES, Scalar, TOPIC_PROPERTY,
+    fact, field, is_native_name, jms_message_id, uuid_text, without_header,
 };
 use ferrymq_types::{DeadLetter, PropertyValue, Timestamp};
 
-use crate::ids::same_id;
+use crate::ids::{literal_id_keys, same_id};
 use crate::{MessageFields, Value};
 
 pub(crate) struct JmsFields<'a> {
@@ -79,9 +79,7 @@ impl<'a> JmsFields<'a> {
         match name {
             "JMSCorrelationID" => match self.view.correlation_id() {
                 Some(stated) => Some(same_id(stated, text)),
-                None => {
-                    Some(*self.view.native_correlation_id()? == Id::from_text(text).to_native())
-                }
+                None => Some(literal_id_keys(text).contains(self.view.native_correlation_id()?)),
             },
             "JMSMessageID" if self.is_native() && self.view.message_id().is_some() => {
                 let id = native_id(self.message.descriptor.message_id.as_bytes())?;

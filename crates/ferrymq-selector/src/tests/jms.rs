@@ -64,7 +64,7 @@ fn the_ids_of_a_native_message_match_in_both_notations() {
     check(
         &[("jms.Tms", PropertyValue::Int64(5))],
         &[
-            &format!("JMSMessageID = 'ID:{ibm}' AND JMSMessageID <> 'ID:{qpid}'"),
+            &format!("JMSMessageID = 'ID:{ibm}' AND JMSMessageID = 'ID:{qpid}'"),
             &format!("'ID:AMQP_BINARY:{qpid}' = JMSMessageID"),
             &format!("NOT JMSMessageID <> 'ID:AMQP_BINARY:{qpid}'"),
             &format!("JMSCorrelationID IN ('x', 'ID:AMQP_BINARY:{correlation}')"),
@@ -73,6 +73,54 @@ fn the_ids_of_a_native_message_match_in_both_notations() {
         ],
     );
     check(&[], &["JMSTimestamp = 9"]);
+}
+
+#[test]
+fn regression_every_spelling_of_an_id_selects_the_same_messages() {
+    let spellings = [
+        "abc123".to_owned(),
+        "ID:616263313233".to_owned(),
+        format!("ID:{:0<48}", "616263313233"),
+        "ID:AMQP_BINARY:616263313233".to_owned(),
+        "ID:AMQP_NO_PREFIX:abc123".to_owned(),
+    ];
+    let holds = |descriptor: &MessageDescriptor, text: String| {
+        let fields = MessageFields {
+            descriptor,
+            backout_count: 0,
+            now: Timestamp::ZERO,
+        };
+        assert!(Selector::parse(&text).unwrap().matches(&fields), "{text}");
+    };
+    let native = MessageDescriptor {
+        message_id: MessageId::from_slice(b"abc123").unwrap(),
+        correlation_id: CorrelationId::from_slice(b"abc123").unwrap(),
+        ..MessageDescriptor::default()
+    };
+    let stated = spellings.iter().map(|id| {
+        let properties = ["jms.Mid", "jms.Cid"].map(|name| Property {
+            name: name.to_owned(),
+            value: PropertyValue::String(id.clone()),
+        });
+        MessageDescriptor {
+            properties: Properties::new(properties.into()).unwrap(),
+            ..native.clone()
+        }
+    });
+    for message in stated.chain([native.clone()]) {
+        for name in ["JMSMessageID", "JMSCorrelationID"] {
+            for id in &spellings {
+                holds(
+                    &message,
+                    format!("{name} = '{id}' AND {name} IN ('x', '{id}')"),
+                );
+            }
+            holds(
+                &message,
+                format!("{name} NOT IN ('abc12', 'ID:6162633132', '616263313233')"),
+            );
+        }
+    }
 }
 
 #[test]

@@ -68,7 +68,7 @@ impl<'a> Id<'a> {
 
     /// Its bytes, padded with zeros, or their hash if they are too many. The hash is stored, so it must never change.
     ///
-    /// `ID:` and 48 hexadecimal digits, as IBM MQ's JMS applications write an id, stand for those bytes.
+    /// `ID:` and up to 48 hexadecimal digits, as IBM MQ's JMS applications write an id, stand for those bytes.
     pub fn to_native(&self) -> [u8; NATIVE_LENGTH] {
         let bytes: &[u8] = match self {
             Self::String(text) => text.as_bytes(),
@@ -78,9 +78,10 @@ impl<'a> Id<'a> {
         };
         let mut id = [0; NATIVE_LENGTH];
         if let (Self::String(_), Some(digits)) = (self, bytes.strip_prefix(b"ID:"))
-            && hex::decode_to_slice(digits, &mut id).is_ok()
+            && let Ok(decoded) = hex::decode(digits)
+            && (1..=NATIVE_LENGTH).contains(&decoded.len())
         {
-            return id;
+            return Self::Binary(decoded).to_native();
         }
         if let Some(start) = id.get_mut(..bytes.len()) {
             start.copy_from_slice(bytes);

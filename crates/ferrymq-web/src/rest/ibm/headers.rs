@@ -6,6 +6,7 @@ use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
 use ferrymq_operations::{Message, parse_full_id, parse_property, property_text};
 use ferrymq_proto::v1;
+use ferrymq_types::amqp::Id;
 use ferrymq_types::{CorrelationId, PRIORITY_MAX, Timestamp};
 
 use super::Version;
@@ -42,9 +43,17 @@ impl Version {
                 Ok(Bytes::copy_from_slice(id.as_bytes()))
             }
             _ => Err(Error::invalid(
-                "a correlation id must be ID: and 48 hexadecimal digits, or a string of 1 to 24 bytes",
+                "a correlation id must be ID: and up to 48 hexadecimal digits, or a string of 1 to 24 bytes",
             )),
         }
+    }
+
+    /// A get can also name a longer string, as a JMS sender may have set it.
+    pub(super) fn parse_wanted_correlation_id(self, text: &str) -> Result<Bytes> {
+        if self.0 >= 3 && text.len() > CorrelationId::LENGTH && !text.starts_with("ID:") {
+            return Ok(Bytes::copy_from_slice(&Id::String(text).to_native()));
+        }
+        self.parse_correlation_id(text)
     }
 
     pub(super) fn format_correlation_id(self, message: &Message) -> Option<String> {

@@ -61,7 +61,7 @@ impl Options {
             correlation_id: self
                 .correlation_id
                 .as_deref()
-                .map(|id| version.parse_correlation_id(id))
+                .map(|id| version.parse_wanted_correlation_id(id))
                 .transpose()?
                 .unwrap_or_default(),
             limit: 1,
