@@ -76,6 +76,8 @@ pub struct Admitted {
     pub(crate) client: Client,
     /// The group that it has asked for, such as `*ANY`; `*` if it has no name and several addresses. The listener sets it.
     pub(crate) group: Option<String>,
+    /// The name that it gives for its machine or pod. The listener sets it.
+    pub(crate) host: Option<String>,
     /// Identifies its network connection, if it has one.
     address: Option<SocketAddr>,
 }
@@ -106,6 +108,7 @@ impl Applications {
             queue_manager,
             client,
             group: None,
+            host: None,
             address: address.filter(|address| address.port() != 0),
         })
     }
@@ -131,6 +134,7 @@ impl Applications {
             connection,
             client,
             group: admitted.group,
+            host: admitted.host,
             unit_ids,
             ownership: ownership::Ownership::new(),
             option_names: self.option_names,

@@ -15,6 +15,7 @@ use crate::status_row::{date, number, shown, status_rows, text, time, word, yes_
 
 status_rows! {
     CONNECTION_STATUS: ConnectionStatus;
+    "APPLDESC", false, false, |c| text(c.host.as_ref()?);
     "APPLTAG", false, false, |c| text(&c.application);
     "CHANNEL", false, false, |c| text(c.channel.as_ref().map_or("", AsRef::as_ref));
     "CONNAME", false, false, |c| text(&c.address);
@@ -31,6 +32,7 @@ pub(crate) struct HandleStatus {
 
 status_rows! {
     HANDLE_STATUS: HandleStatus;
+    "APPLDESC", false, false, |h| text(h.by.host.as_ref()?);
     "APPLTAG", false, false, |h| text(&h.by.application);
     "BROWSE", false, false, |h| yes_no(h.object.browse);
     "CHANNEL", false, false, |h| text(h.by.channel.as_ref().map_or("", AsRef::as_ref));

@@ -89,6 +89,8 @@ pub struct ConnectionStatus {
     pub id: u64,
     /// `APPLTAG`: what the application calls itself.
     pub application: String,
+    /// `APPLDESC`: what the application calls its machine or pod, if it says that.
+    pub host: Option<String>,
     /// `USERID`.
     pub user: String,
     /// `CHANNEL`; `None` for one on loopback without TLS, which needs none.

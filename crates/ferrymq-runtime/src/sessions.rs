@@ -364,6 +364,7 @@ mod tests {
                 let status = ConnectionStatus {
                     id,
                     application: name.to_owned(),
+                    host: None,
                     user: String::new(),
                     channel: None,
                     address: String::new(),

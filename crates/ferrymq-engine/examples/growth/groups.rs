@@ -8,7 +8,7 @@ const GROUPS: [(&str, &str); 10] = [
     ("Get", "::Get$"),
     (
         "Browse, commit, backout, open, close",
-        "::Browse$ ::Unlock$ ::Begin ::Commit$ ::Prepare$ ::EndBranch ::BackOut ::Settle$ Deliveries ::Open$ ::Close$",
+        "::Browse$ ::Unlock$ ::Begin ::Commit$ ::Prepare$ ::Merge$ ::EndBranch ::BackOut ::Settle$ Deliveries ::Open$ ::Close$",
     ),
     ("Channel transfers", "Sender Receive PrepareBatch"),
     (

@@ -188,7 +188,13 @@ fn branches(rig: &mut Rig) {
         ))
     };
     let id = rig.begin();
-    cycle(rig, Some(id));
+    let part = rig.begin();
+    cycle(rig, Some(part));
+    rig.ask(request::Merge {
+        id: part,
+        failures: FailedCalls::default(),
+        into: id,
+    });
     rig.ask(request::Prepare {
         id,
         failures: FailedCalls::default(),

@@ -133,6 +133,7 @@ impl Engine {
             Request::Prepare(it) => {
                 backout_handler!(self).prepare_if_complete(step, connection, it)
             }
+            Request::Merge(it) => backout_handler!(self).merge_if_complete(step, connection, &it),
             Request::EndBranch(it) => {
                 let reply = backout_handler!(self).end_branch(step, connection, &it.0, it.1);
                 return step.reply(id, self.journal.position(), reply);

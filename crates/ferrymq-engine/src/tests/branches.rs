@@ -292,3 +292,40 @@ fn an_xid_has_one_text() {
         assert!(text.parse::<Xid>().is_err(), "{text}");
     }
 }
+
+fn merge(id: u8, into: u8) -> Request {
+    request::Merge {
+        id: unit(id),
+        failures: FailedCalls::default(),
+        into: unit(into),
+    }
+    .into()
+}
+
+#[test]
+fn a_merged_unit_of_work_shares_the_outcome_of_the_other_connections() {
+    for commits in [true, false] {
+        let mut w = World::new();
+        w.put(put("B", "in"));
+        w.begin(C2, unit(2));
+        w.done_put(C2, under(2, put("A", "first")));
+        transfer(&mut w, 1);
+        assert_eq!(w.refusal(C1, merge(1, 3)), ReasonCode::UOW_NOT_AVAILABLE);
+        assert_eq!(w.refusal(C2, merge(1, 2)), ReasonCode::UOW_NOT_AVAILABLE);
+        w.done(C1, merge(1, 1));
+        w.done(C1, merge(1, 2));
+        w.disconnect(C1);
+        assert!(w.is_empty("A") && w.is_empty("B"));
+        w.done(C2, prepare(2));
+        w.crash();
+        if commits {
+            w.done(C2, end(2, BranchEnd::Commit));
+            assert_eq!(w.browse_texts("A"), ["first", "out"]);
+            assert_eq!(w.depth("B"), 0);
+        } else {
+            w.done(C2, end(2, BranchEnd::BackOut(None)));
+            assert_eq!(w.browse_texts("B"), ["in"]);
+            assert_eq!(w.depth("A"), 0);
+        }
+    }
+}

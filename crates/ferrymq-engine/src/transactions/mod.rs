@@ -18,7 +18,7 @@ use ferrymq_types::{
     UnitOfWorkId, UnitOfWorkOutcome,
 };
 
-use crate::api::{Answer, ConnectionId, Failure, Reply, id_range};
+use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, id_range};
 use crate::catalog::Catalog;
 use crate::connections::GroupMove;
 use crate::journal::{Journal, Note};
@@ -234,6 +234,37 @@ impl Transactions {
         self.join_keys(queues, connection, into, &locked);
         self.give_locked(queues, into, locked);
         Ok((Position::ZERO, Reply::Done))
+    }
+
+    /// Ends a unit of work by moving all its work to another, or changes nothing. Returns the handles that it had moved on in a group.
+    pub(crate) fn merge(
+        &mut self,
+        catalog: &Catalog,
+        queues: &mut Queues,
+        of: UnitOfWorkId,
+        into: UnitOfWorkId,
+    ) -> Result<BTreeSet<HandleId>, Failure> {
+        let missing = || Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &of);
+        let part = self.get(of).ok_or_else(missing)?;
+        // Its bytes in memory are in the total already.
+        self.check_unit_room_for(catalog, into, part.messages() as u64, 0, part.write_bytes)?;
+        let mut part = self.close_unit(queues, of).ok_or_else(missing)?;
+        for (queue, sequence) in std::mem::take(&mut part.puts) {
+            self.add_put(queues, into, queue, sequence, 0, 0);
+        }
+        for (topic, queue, sequence) in std::mem::take(&mut part.retains) {
+            self.retain(into, topic, queue, sequence);
+        }
+        for (sequence, locked) in part.gets.iter() {
+            // Its consumer goes on to other transactions, which must not overtake this one.
+            queues.prepare_key(locked.queue, sequence);
+        }
+        self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_add(part.bytes);
+        let handles = std::mem::take(&mut part.moved_handles);
+        if let Some(whole) = self.unit(into) {
+            whole.absorb(part);
+        }
+        Ok(handles)
     }
 
     /// Takes the messages out of a unit of work; none of them if one is not there.

@@ -110,6 +110,25 @@ impl UnitOfWork {
         Some(taken)
     }
 
+    /// Takes over what `part` holds besides its puts and retained publications.
+    pub(super) fn absorb(&mut self, mut part: Self) {
+        let sequences: Vec<_> = part.gets.iter().map(|(sequence, _)| sequence).collect();
+        for sequence in sequences {
+            if let Some(mut locked) = part.gets.remove(sequence) {
+                locked.number = locked.number.saturating_add(self.got);
+                self.gets.insert(sequence, locked);
+            }
+        }
+        self.got = self.got.saturating_add(part.got);
+        self.notes.extend(part.notes);
+        self.triggers.extend(part.triggers);
+        for (sequence, due) in part.delays.iter() {
+            self.delays.insert(*sequence, *due);
+        }
+        self.bytes = self.bytes.saturating_add(part.bytes);
+        self.write_bytes = self.write_bytes.saturating_add(part.write_bytes);
+    }
+
     pub(super) fn messages(&self) -> usize {
         self.puts
             .len()

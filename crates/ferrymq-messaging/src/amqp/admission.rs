@@ -169,7 +169,9 @@ impl Gate {
             peer: Some(peer),
             os_user: None,
             channel: named_channel(request),
-            application: &request.container_id,
+            application: request
+                .property("ferrymq.application")
+                .unwrap_or(&request.container_id),
         };
         let name = name.ok_or_else(|| {
             let host = self.replication.host();
@@ -193,6 +195,7 @@ impl Gate {
             .property("ferrymq.group")
             .or(group)
             .map(str::to_owned);
+        admitted.host = request.property("ferrymq.host").map(str::to_owned);
         let settings = Settings::of(&admitted, call);
         Ok(Admission {
             caller: self.applications.connect(admitted).await.map_err(refusal)?,

@@ -5,6 +5,8 @@
 //! | `cause TEXT` | Why the session's next deliveries fail. It holds until a rollback, or a `cause` without a text |
 //! | `resolve QMID UNIT AGE_MS` | Makes the outcome of a commit final, and answers `committed`, `backed-out` or `unknown` |
 //! | `prepare XID` | Prepares the transaction that it is sent in. The discharge then finds it empty |
+//! | `flush` | Answers once the transaction that it is sent in is open in the engine, with all its work so far |
+//! | `merge UNIT` | Moves the work of the transaction that it is sent in to another of the user's, which has been flushed |
 //! | `commit XID`, `rollback XID`, `forget XID` | Ends a prepared branch |
 //! | `recover [XID]` | Answers the next of the user's branches after this one, with blanks between them |
 
@@ -70,6 +72,8 @@ impl Library {
 pub(super) enum Request {
     Cause(Option<String>),
     Prepare(Xid),
+    Flush,
+    Merge(UnitOfWorkId),
     Commit(Xid),
     Rollback(Xid),
     Forget(Xid),
@@ -97,6 +101,8 @@ impl Request {
         Some(match verb {
             "cause" => Self::Cause(given.map(|it| shorten(it, CAUSE_BYTES_MAX))),
             "prepare" => Self::Prepare(rest.parse().ok()?),
+            "flush" if given.is_none() => Self::Flush,
+            "merge" => Self::Merge(parse_unit(rest)?),
             "commit" => Self::Commit(rest.parse().ok()?),
             "rollback" => Self::Rollback(rest.parse().ok()?),
             "forget" => Self::Forget(rest.parse().ok()?),
@@ -107,15 +113,18 @@ impl Request {
                 let mut words = rest.splitn(3, ' ');
                 Self::Ask(Question::Resolve {
                     sent_to: words.next().filter(|it| !it.is_empty())?.to_owned(),
-                    id: UnitOfWorkId::new(
-                        u128::from_str_radix(words.next()?, 16).ok()?.to_be_bytes(),
-                    ),
+                    id: parse_unit(words.next()?)?,
                     age: Duration::from_millis(words.next()?.parse().ok()?),
                 })
             }
             _ => return None,
         })
     }
+}
+
+fn parse_unit(digits: &str) -> Option<UnitOfWorkId> {
+    let number = u128::from_str_radix(digits, 16).ok()?;
+    Some(UnitOfWorkId::new(number.to_be_bytes()))
 }
 
 impl Question {
@@ -171,6 +180,8 @@ mod tests {
             "resolve a 1",
             "resolve a g 1",
             "resolve a 1 1 1",
+            "flush 1",
+            "merge",
             "purge",
         ] {
             assert_eq!(Request::parse(wrong.as_bytes()), None, "{wrong}");

@@ -77,6 +77,8 @@ pub enum Call {
     Commit(UnitOfWorkId),
     /// In place of a commit: stores the unit of work as an XA branch of the user, or else backs it out.
     Prepare(UnitOfWorkId, Xid),
+    /// In place of a commit: moves the first unit of work into the second, which any connection of the user may have open.
+    Merge(UnitOfWorkId, UnitOfWorkId),
     EndBranch(Xid, BranchEnd),
     BackOut(UnitOfWorkId, Option<Box<BackOutCause>>),
     /// Ends the waiting call or the consumer with this number, or acknowledges that call's error. Not answered.
@@ -106,7 +108,9 @@ impl Call {
             },
             Self::Get(call) => (call.request.syncpoint, false),
             Self::Begin(id) => (*id, false),
-            Self::Commit(id) | Self::Prepare(id, _) | Self::BackOut(id, _) => (Some(*id), false),
+            Self::Commit(id) | Self::Prepare(id, _) | Self::Merge(id, _) | Self::BackOut(id, _) => {
+                (Some(*id), false)
+            }
             Self::Invalid { adds_to, .. } => (*adds_to, true),
             _ => return None,
         };

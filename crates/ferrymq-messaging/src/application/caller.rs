@@ -36,6 +36,8 @@ pub struct Caller {
     pub(super) client: Client,
     /// See [`super::Admitted::group`].
     pub(super) group: Option<String>,
+    /// See [`super::Admitted::host`].
+    pub(super) host: Option<String>,
     pub(super) unit_ids: UnitIds,
     pub(super) ownership: Ownership,
     pub(super) option_names: &'static OptionNames,

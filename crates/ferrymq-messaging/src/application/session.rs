@@ -21,6 +21,7 @@ use ferrymq_runtime::engine_thread::handle::{AnswerTo, Asking, Permit, stopping}
 use ferrymq_runtime::memory::put_bytes;
 use ferrymq_runtime::movable::Mobility;
 use ferrymq_runtime::sessions::{Listed, Recheck};
+use ferrymq_runtime::text::shorten;
 use ferrymq_transport::PeerInfo;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -137,6 +138,9 @@ impl Slice {
     }
 }
 
+/// Bytes of `APPLDESC`.
+const HOST_LENGTH_MAX: usize = 64;
+
 impl Caller {
     pub async fn into_session(mut self, options: SessionOptions) -> (CallSink, AnswerSource) {
         self.connection.share_turns_with(None);
@@ -147,6 +151,7 @@ impl Caller {
         let status = ConnectionStatus {
             id: self.connection.id().0,
             application: asker.application.clone(),
+            host: self.host.as_deref().map(|it| shorten(it, HOST_LENGTH_MAX)),
             user: asker.user.name.clone(),
             channel: self.client.channel().cloned(),
             address: address.unwrap_or_default(),

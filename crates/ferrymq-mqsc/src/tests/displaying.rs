@@ -502,6 +502,7 @@ fn a_running_queue_manager_shows_itself_its_listener_and_who_is_connected() {
         connections: vec![ConnectionStatus {
             id: 0x1f,
             application: "ferry".into(),
+            host: None,
             user: "ann".into(),
             channel: Some(ChannelName::new("APP").unwrap()),
             address: "10.0.0.1".into(),

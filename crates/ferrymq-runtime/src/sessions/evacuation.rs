@@ -205,6 +205,7 @@ mod tests {
         let status = ConnectionStatus {
             id,
             application: "billing".to_owned(),
+            host: None,
             user: String::new(),
             channel: None,
             address: "host".to_owned(),

@@ -96,6 +96,10 @@ requests! {
     /// backed out.
     Prepare { id: UnitOfWorkId, failures: FailedCalls, branch: Box<BranchId> } -> Done, |it| Class::Prepare(it.id);
 
+    /// In place of a commit, moves the work to another open unit of work, which may be another connection's. After a failure the caller
+    /// backs it out. With `into` equal to `id`, it only waits for the earlier calls of that unit of work.
+    Merge { id: UnitOfWorkId, failures: FailedCalls, into: UnitOfWorkId } -> Done, |it| Class::Prepare(it.id);
+
     /// Ends an XA branch: 9024 if it is unknown, 9026 or 9027 if its outcome was forced.
     EndBranch(Box<BranchId>, BranchEnd) -> Done, |_| Class::Independent;
 

@@ -135,7 +135,7 @@ use super::{Browse, Get, Put, Subscribe};
 request_enum! {
     // application.rs
     Put<Box> Get Browse Subscribe<Box> Open OpenTopic Close Unlock Inquire InquireQueueManager
-    Set DefaultPersistence Restore Begin BeginPrefetch BeginJmsPrefetch Commit Prepare EndBranch
+    Set DefaultPersistence Restore Begin BeginPrefetch BeginJmsPrefetch Commit Prepare Merge EndBranch
     BackOut Settle ReturnDeliveries InquireOutcome ResolveOutcome UnscopedIds RequestPublications
     AttachSubscription FindSubscription Unsubscribe RunAs SetClientId AllowInspection AllowOverflow
     ShortenHolds EndInquiries Leaving OrderlyClose

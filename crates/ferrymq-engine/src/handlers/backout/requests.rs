@@ -49,6 +49,24 @@ impl BackoutHandler<'_> {
         self.prepare(step, connection, prepare.id, *prepare.branch)
     }
 
+    pub(crate) fn merge_if_complete(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        merge: &request::Merge,
+    ) -> Answer {
+        self.transactions.own_unit(connection, merge.id)?;
+        if merge.id != merge.into {
+            self.check_complete(step, connection, merge.id, merge.failures)?;
+            let handles =
+                self.transactions
+                    .merge(self.catalog, self.queues, merge.id, merge.into)?;
+            self.connections
+                .unit_ended(connection, &handles, merge.id, true);
+        }
+        Ok((Position::ZERO, Reply::Done))
+    }
+
     pub(crate) fn back_out_with_results(
         &mut self,
         step: &mut Step<'_>,

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ferrymq_amqp::{AttachRequest, Error, LinkId, Outcome, Receipt, Role, TransactionId, message};
-use ferrymq_engine::{BranchEnd, Xid};
+use ferrymq_engine::BranchEnd;
 use ferrymq_types::UnitOfWorkId;
 
 use super::calls::Pending;
@@ -35,7 +35,18 @@ impl Bridge {
         let sent = message::to_native(payload, peer.caller.now()).ok();
         let (xid, end) = match (sent.and_then(|it| Request::parse(&it.data)), transaction) {
             (Some(Request::Prepare(xid)), Some(transaction)) => {
-                return self.prepare(peer, transaction, xid, receipt);
+                return self.end_unit(peer, transaction, |id| Call::Prepare(id, xid), receipt);
+            }
+            (Some(Request::Merge(into)), Some(transaction)) => {
+                return self.end_unit(peer, transaction, |id| Call::Merge(id, into), receipt);
+            }
+            (Some(Request::Flush), Some(transaction)) => {
+                return match self.unit(peer.caller, transaction) {
+                    Ok(id) => self
+                        .calls
+                        .ask(Call::Merge(id, id), Pending::EndBranch(receipt)),
+                    Err(error) => self.reject(peer, receipt, error),
+                };
             }
             (Some(Request::Cause(text)), None) => {
                 self.calls.set_cause(text);
@@ -58,17 +69,15 @@ impl Bridge {
     }
 
     /// A rejection leaves the transaction unable to commit, as that of a put does.
-    fn prepare(
+    fn end_unit(
         &mut self,
         peer: &mut Peer<'_>,
         transaction: TransactionId,
-        xid: Xid,
+        call: impl FnOnce(UnitOfWorkId) -> Call,
         receipt: Receipt,
     ) {
         match self.take_unit(peer, transaction) {
-            Ok(id) => self
-                .calls
-                .ask(Call::Prepare(id, xid), Pending::Commit(id, receipt)),
+            Ok(id) => self.calls.ask(call(id), Pending::Commit(id, receipt)),
             Err(error) => self.reject(peer, receipt, error),
         }
     }

@@ -95,6 +95,7 @@ const fn acknowledges(request: &Request) -> bool {
             ..
         }) | Request::Commit(_)
             | Request::Prepare(_)
+            | Request::Merge(_)
     )
 }
 

@@ -111,6 +111,15 @@ impl Session {
                 };
                 (Kind::Done, prepare.into())
             }
+            Call::Merge(id, into) => {
+                let failures = (id != into).then(|| self.calls().units.end(id));
+                let merge = request::Merge {
+                    id: caller.unit_ids.engine_id(id),
+                    failures: failures.unwrap_or_default(),
+                    into: caller.unit_ids.engine_id(into),
+                };
+                (Kind::Done, merge.into())
+            }
             Call::EndBranch(xid, end) => {
                 let branch = Box::new(BranchId::new(caller.user(), xid));
                 (Kind::Done, request::EndBranch(branch, end).into())
