@@ -248,10 +248,8 @@ impl EntryReader<'_> {
             Err(error) => self.unusable(peer.problem(error)),
         }
         if !label.text()?.is_empty() {
-            self.ignored(
-                &label,
-                "the client presents the certificate in --cert or FERRYMQ_CERT",
-            );
+            let text = "only the Java library uses it, as the alias in its key store; other clients present the certificate in --cert or FERRYMQ_CERT";
+            self.warnings.push(label.problem(text));
         }
         Ok(())
     }

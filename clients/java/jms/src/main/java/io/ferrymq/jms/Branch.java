@@ -1,6 +1,9 @@
 package io.ferrymq.jms;
 
 import jakarta.jms.JMSException;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
 import org.apache.qpid.jms.meta.JmsTransactionId;
@@ -18,6 +21,12 @@ final class Branch {
     /** The last one that the session has prepared, until it ends it. */
     private BranchId prepared;
     private boolean closesSession;
+    /** The thread that has started or resumed the branch. */
+    private Thread worker;
+    /** It may believe that it is still in the last branch, which timed out or was rolled back under it. */
+    private Thread misled;
+    /** The sessions that have joined the branch, and whether each still has work of its own. */
+    private final Map<XAResource, Boolean> guests = new HashMap<>();
 
     /** Returns whether this begins a branch that has no work yet. */
     synchronized boolean start(BranchId id, int flags, Deadline deadline) throws XAException {
@@ -26,6 +35,7 @@ final class Branch {
             require(id, State.IDLE, State.SUSPENDED);
             checkCanCommit();
             state = State.ACTIVE;
+            worker = Thread.currentThread();
             return false;
         }
         FerryXAResource.checkFlags(flags == XAResource.TMNOFLAGS, flags);
@@ -36,6 +46,8 @@ final class Branch {
             throw FerryXAResource.error(XAException.XAER_PROTO, "the session still has branch " + xid + "; complete that, or use another session", null);
         }
         state = State.ACTIVE;
+        worker = Thread.currentThread();
+        misled = null;
         xid = id;
         timeout = deadline;
         return work == null;
@@ -50,24 +62,58 @@ final class Branch {
     }
 
     /**
-     * Admits a send or a receive. Work outside a branch would join the next one, which is right only for a message whose listener is
-     * about to start that branch.
+     * Admits a send or a receive, and returns whether it must commit by itself. Outside a branch it must, unless it belongs to a listener,
+     * which may be about to start a branch.
      */
-    synchronized void admit(JmsTransactionId transaction, boolean mayPrecedeBranch) throws JMSException {
-        if (state != State.ACTIVE && !(state == State.NONE && mayPrecedeBranch)) {
-            throw new jakarta.jms.IllegalStateException("the XA session is in no active transaction; it may have timed out. Begin one, or use a session without XA");
+    synchronized boolean admit(JmsTransactionId transaction, boolean mayPrecedeBranch) throws JMSException {
+        boolean isAlone = state == State.NONE && work == null && !mayPrecedeBranch;
+        if (state != State.ACTIVE && state != State.NONE || isAlone && Thread.currentThread().equals(misled)) {
+            throw new jakarta.jms.IllegalStateException("the XA session is in no active transaction; it may have timed out. Begin another, or use a new session");
         }
         if (timeout.hasPassed()) {
             throw Reason.exception(Reason.BACKED_OUT, "branch " + xid + " has timed out; roll it back", null);
         }
-        if (work == null) {
+        if (work == null && !isAlone) {
             work = transaction;
         }
+        return isAlone;
+    }
+
+    synchronized boolean is(BranchId id) {
+        return id.equals(xid);
+    }
+
+    /** Lets another session join, and returns the transaction that will take its work. */
+    synchronized JmsTransactionId host(BranchId id, XAResource guest, JmsTransactionId transaction) throws XAException {
+        require(id, State.IDLE, State.IDLE);
+        checkCanCommit();
+        guests.put(guest, true);
+        work = work == null ? transaction : work;
+        return work;
+    }
+
+    /** A guest has handed over its work, or has lost it. */
+    synchronized void release(BranchId id, XAResource guest, boolean isIntact) {
+        if (is(id)) {
+            guests.put(guest, false);
+            hasFailed |= !isIntact;
+        }
+    }
+
+    synchronized List<XAResource> unfinishedGuests() {
+        return guests.keySet().stream().filter(guests::get).toList();
+    }
+
+    synchronized boolean hasGuest(XAResource guest) {
+        return guests.containsKey(guest);
     }
 
     /** Begins a prepare or a one-phase commit, and returns the transaction that has its work, or null. */
     synchronized JmsTransactionId beginCommit(BranchId id) throws XAException {
         require(id, State.IDLE, State.IDLE);
+        if (guests.containsValue(true)) {
+            throw FerryXAResource.error(XAException.XAER_PROTO, "another session has joined branch " + id + ", and has not ended it", null);
+        }
         state = State.COMPLETING;
         return work;
     }
@@ -80,6 +126,9 @@ final class Branch {
         if (state == State.COMPLETING) {
             throw FerryXAResource.error(XAException.XAER_PROTO, "another thread is completing branch " + id, null);
         }
+        if (state != State.IDLE || !Thread.currentThread().equals(worker)) {
+            misled = worker;
+        }
         state = State.COMPLETING;
         return true;
     }
@@ -89,12 +138,12 @@ final class Branch {
             throw FerryXAResource.error(XAException.XA_RBTIMEOUT, "branch " + xid + " has timed out", null);
         }
         if (hasFailed) {
-            throw FerryXAResource.error(XAException.XA_RBROLLBACK, "branch " + xid + " was ended with TMFAIL", null);
+            throw FerryXAResource.error(XAException.XA_RBROLLBACK, "branch " + xid + " was ended with TMFAIL, or has lost the work of a session that joined it", null);
         }
     }
 
-    synchronized void notePrepared() {
-        prepared = xid;
+    synchronized void notePrepared(BranchId id) {
+        prepared = id;
     }
 
     synchronized void beginSecondPhase(BranchId id) throws XAException {
@@ -108,6 +157,10 @@ final class Branch {
 
     /** Frees the session, and returns whether it is to be closed now. */
     synchronized boolean finish() {
+        if (timeout.hasPassed()) {
+            misled = worker;
+        }
+        guests.clear();
         state = State.NONE;
         xid = null;
         work = null;

@@ -23,6 +23,8 @@ record CauseTracer(JmsTracer next) implements JmsTracer {
             if (session != null) {
                 session.returnStrayWork(failure);
             }
+        } else if (session != null) {
+            session.commitStrayWork();
         }
         next.asyncDeliveryComplete(message, outcome, failure);
     }

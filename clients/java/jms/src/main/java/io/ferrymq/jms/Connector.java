@@ -2,19 +2,22 @@ package io.ferrymq.jms;
 
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.JMSException;
-import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicReference;
+import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.exceptions.ProviderConnectionSecurityException;
-import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Gives a JMS connection its successive wires, by the rules of DEFRECON. */
 final class Connector {
     private static final Logger LOG = LoggerFactory.getLogger(Connector.class);
+    /** A failover takes less. */
+    private static final long LONG_OUTAGE_MS = 30_000;
 
     private final Settings settings;
     private final JmsConnectionInfo info;
@@ -23,7 +26,10 @@ final class Connector {
     private volatile Wire current;
     /** Runs from the loss of a wire; null while there is one. */
     private Deadline outage;
-    private String loggedCode;
+    /** Null once this outage has had its warning. */
+    private Deadline warning;
+    /** Why the latest attempt to reconnect has failed; null while there is a wire. */
+    private volatile JMSException obstacle;
 
     Connector(Settings settings, JmsConnectionInfo info) {
         this.settings = settings;
@@ -41,17 +47,30 @@ final class Connector {
         return current;
     }
 
-    /** Qpid JMS calls this until it succeeds or throws a security exception. */
-    Wire next() throws ProviderException {
+    /** Why there is no wire, or why there was none. */
+    String describeLoss() {
+        Exception cause = obstacle == null ? current.failure() : obstacle;
+        return "the connection to " + current.origin().name() + " was lost" + (cause == null ? "" : " (" + cause.getMessage() + ")");
+    }
+
+    /** Whether the latest attempt to reconnect has failed. */
+    boolean isStillDown() {
+        return obstacle != null;
+    }
+
+    /** Qpid JMS calls this until it returns a wire or throws a security exception. */
+    Optional<Wire> next() throws ProviderException {
         if (unclaimed.getAndSet(null) == null) {
             try {
-                current = current.isOpenedAs(info) ? reconnect(current) : connect();
+                Optional<Wire> wire = current.isOpenedAs(info) ? reconnect(current) : Optional.of(connect());
+                current = wire.orElse(current);
+                return wire;
             } catch (JMSException fatal) {
                 // The application gets the cause, not this wrapper.
                 throw new ProviderConnectionSecurityException(fatal.getMessage(), fatal);
             }
         }
-        return current;
+        return Optional.of(current);
     }
 
     void close() {
@@ -65,14 +84,14 @@ final class Connector {
             try {
                 return dialer.dial(null, null);
             } catch (JMSException failure) {
-                if (failure instanceof InvalidClientIDException || !dialer.isWorthWaiting() || !deadline.pause()) {
+                if (failure instanceof InvalidClientIDException || !dialer.isWorthWaiting() || settings.stopped().isDone() || !deadline.pause()) {
                     throw failure;
                 }
             }
         }
     }
 
-    private Wire reconnect(Wire lost) throws JMSException, ProviderIOException {
+    private Optional<Wire> reconnect(Wire lost) throws JMSException {
         Origin origin = lost.origin();
         String entry = origin.route().channel().reconnect();
         String mode = settings.reconnect() == null || "disabled".equals(entry) ? entry : settings.reconnect();
@@ -83,34 +102,63 @@ final class Connector {
         }
         boolean isPinned = settings.isXa() || "queueManager".equals(mode);
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
+        if (wire == null) {
+            return Optional.empty();
+        }
         outage = null;
+        obstacle = null;
         if (isPinned && !wire.origin().id().equals(origin.id())) {
             wire.close();
             throw Reason.exception(Reason.RECONNECT_QMID_MISMATCH, origin.name() + " is now another queue manager of that name; connect again", null);
         }
-        return wire;
+        return Optional.of(wire);
     }
 
-    private Wire attempt(Dialer dialer, Route redirect, Origin lost) throws JMSException, ProviderIOException {
+    /** Null if a later attempt may succeed. */
+    private Wire attempt(Dialer dialer, Route redirect, Origin lost) throws JMSException {
         boolean isFirst = outage == null;
         if (isFirst) {
             outage = new Deadline(settings.reconnectTimeout());
-            loggedCode = "";
+            warning = new Deadline(LONG_OUTAGE_MS);
         }
         try {
-            return dialer.dial(isFirst ? redirect : null, lost.route());
+            return dialUnlessStopped(dialer, isFirst ? redirect : null, lost.route());
         } catch (JMSException failure) {
-            if (dialer.isLockedOut()) {
+            if (settings.stopped().isDone() || dialer.isLockedOut()) {
                 throw failure;
             }
             if (outage.hasPassed()) {
                 throw Reason.exception(Reason.RECONNECT_TIMED_OUT, "reconnectTimeout has passed: " + failure.getMessage(), failure);
             }
-            if (!Objects.equals(loggedCode, failure.getErrorCode())) {
-                loggedCode = failure.getErrorCode();
+            obstacle = failure;
+            if (warning != null && (warning.hasPassed() || !dialer.hasMetOnlyFailover())) {
+                warning = null;
                 LOG.warn("lost {}, and still trying: {}", lost.name(), failure.getMessage());
             }
-            throw new ProviderIOException(failure.getMessage(), failure);
+            return null;
         }
+    }
+
+    /** A node that does not answer would hold up the stop for connectTimeout. */
+    private Wire dialUnlessStopped(Dialer dialer, Route first, Route last) throws JMSException {
+        CompletableFuture<Wire> dialing = new CompletableFuture<>();
+        if (!settings.stopped().isDone()) {
+            Background.THREADS.execute(() -> {
+                try {
+                    dialing.complete(dialer.dial(first, last));
+                } catch (JMSException | RuntimeException | Error failure) {
+                    dialing.completeExceptionally(failure);
+                }
+            });
+        }
+        try {
+            if (CompletableFuture.anyOf(dialing, settings.stopped()).join() instanceof Wire wire) {
+                return wire;
+            }
+        } catch (CompletionException failure) {
+            throw JmsExceptionSupport.create(failure);
+        }
+        dialing.thenAcceptAsync(Wire::close, Background.THREADS);
+        throw Reason.exception(Reason.CONNECTION_BROKEN, describeLoss() + ", and the application is stopping", null);
     }
 }

@@ -5,7 +5,9 @@ import io.ferrymq.jms.ccdt.Ccdt;
 import io.ferrymq.jms.ccdt.Channel;
 import jakarta.jms.JMSException;
 import java.math.BigInteger;
+import java.net.InetAddress;
 import java.net.URI;
+import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -17,7 +19,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
-import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLHandshakeException;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
@@ -34,6 +35,7 @@ import org.apache.qpid.proton.amqp.Symbol;
 /** One pass over the table's addresses for a queue manager, and over those that nodes redirect to. */
 final class Dialer {
     private static final int REDIRECTS_MAX = 4;
+    private static final String HOST = Ccdt.hostName();
     private static final String TOO_OLD = "the server does not serve this library; it needs FerryMQ 0.3 or later, and the port of listen.mq";
 
     private final Settings settings;
@@ -87,7 +89,12 @@ final class Dialer {
     boolean isWorthWaiting() {
         // A replica that is taking over has the same code as a node that never runs the queue manager.
         boolean isTakingOver = failures.values().stream().anyMatch(failure -> failure.getMessage().contains("; try again"));
-        return (isTakingOver || codes().contains(Reason.STANDBY_Q_MGR)) && Reason.OF_FAILOVER.containsAll(codes());
+        return (isTakingOver || codes().contains(Reason.STANDBY_Q_MGR)) && hasMetOnlyFailover();
+    }
+
+    /** Whether all failures are those of a queue manager that is down or changing its node. */
+    boolean hasMetOnlyFailover() {
+        return Reason.OF_FAILOVER.containsAll(codes());
     }
 
     /** Whether every address has refused the client's identity. */
@@ -135,11 +142,22 @@ final class Dialer {
     }
 
     private Wire open(Route route, String wanted) throws Exception {
-        AmqpProvider amqp = provider(route, wanted);
+        ChannelTls tls = tls(route, wanted);
+        AmqpProvider amqp = provider(route.address(), tls, wanted);
         try {
             String clientId = info.getClientId();
             amqp.connect(info);
+            if (tls != null) {
+                if (tls.mismatch().orElse(null) instanceof JMSException wrongServer) {
+                    throw wrongServer;
+                }
+                settings.tls().noteIdentity(amqp.getTransport().getLocalPrincipal());
+            }
             ProviderFuture opened = amqp.newProviderFuture();
+            info.getExtensionMap().put(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES, (_, _) -> {
+                Refusal.watch(amqp, opened);
+                return introduction(route.channel());
+            });
             amqp.create(info, opened);
             opened.sync();
             Map<Symbol, Object> properties = amqp.getProtonConnection().getRemoteProperties();
@@ -156,17 +174,36 @@ final class Dialer {
         }
     }
 
-    private AmqpProvider provider(Route route, String wanted) throws Exception {
-        Channel channel = route.channel();
-        AmqpProviderFactory factory = new AmqpProviderFactory();
-        if (!channel.cipherSpec().isEmpty()) {
-            SSLContext context = ChannelTls.context(settings.tls(), channel, Ccdt.requiredName(wanted).orElse(""));
-            info.getExtensionMap().put(JmsConnectionExtensions.SSL_CONTEXT, (connection, uri) -> context);
-            factory.setTransportScheme("ssl");
-        } else if (!route.address().isLoopback()) {
+    /** Null for plain text. */
+    private ChannelTls tls(Route route, String wanted) throws JMSException, GeneralSecurityException {
+        if (!route.channel().cipherSpec().isEmpty()) {
+            return new ChannelTls(settings.tls(), route, Ccdt.requiredName(wanted).orElse(""));
+        }
+        if (!route.address().isLoopback()) {
             throw Reason.exception(Reason.SSL_INITIALIZATION_ERROR, "plain text is for loopback only; give the entry a cipherSpecification", null);
         }
-        Map<String, Object> properties = new HashMap<>(Map.of("ferrymq.channel", channel.name()));
+        return null;
+    }
+
+    private AmqpProvider provider(Address address, ChannelTls tls, String wanted) throws Exception {
+        AmqpProviderFactory factory = new AmqpProviderFactory();
+        String options = "?transport.connectTimeout=" + Math.max(0, info.getConnectTimeout());
+        if (tls != null) {
+            info.getExtensionMap().put(JmsConnectionExtensions.SSL_CONTEXT, (_, _) -> tls.context());
+            factory.setTransportScheme("ssl");
+            options += "&transport.verifyHost=" + address.fitsUri();
+        }
+        Address reachable = address.fitsUri() ? address : Address.of(InetAddress.getByName(address.host()).getHostAddress(), address.port());
+        // Qpid JMS reconnects to a redirect's address with this scheme, and so never past the table's checks.
+        AmqpProvider amqp = factory.createProvider(new URI(FerryProviderFactory.SCHEME + "://" + reachable + options));
+        amqp.setVhost(wanted);
+        amqp.setIdleTimeout(settings.heartbeatTimeout());
+        settings.signIn().prepare(amqp, info, () -> tls == null || tls.mismatch().isEmpty());
+        return amqp;
+    }
+
+    private Map<String, Object> introduction(Channel channel) {
+        Map<String, Object> properties = new HashMap<>(Map.of("ferrymq.channel", channel.name(), "ferrymq.application", settings.application(), "ferrymq.host", HOST));
         // By this the node knows that a durable subscriber's next connection may reach another queue manager.
         String asked = settings.virtualHost();
         if (asked.startsWith("*") && (asked.length() > 1 || hasAlternatives)) {
@@ -179,13 +216,7 @@ final class Dialer {
         if (settings.isXa()) {
             properties.put("ferrymq.xa", "true");
         }
-        info.getExtensionMap().put(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES, (connection, uri) -> properties);
-        // Qpid JMS reconnects to a redirect's address with this scheme, and so never past the table's checks.
-        String uri = FerryProviderFactory.SCHEME + "://" + route.address() + "?transport.connectTimeout=" + Math.max(0, info.getConnectTimeout());
-        AmqpProvider amqp = factory.createProvider(new URI(uri).parseServerAuthority());
-        amqp.setVhost(wanted);
-        amqp.setIdleTimeout(settings.heartbeatTimeout());
-        return amqp;
+        return properties;
     }
 
     private static JMSException explain(Route route, Exception failure) {

@@ -1,6 +1,7 @@
 package io.ferrymq.jms;
 
 import jakarta.jms.ConnectionConsumer;
+import jakarta.jms.ConnectionMetaData;
 import jakarta.jms.Destination;
 import jakarta.jms.ExceptionListener;
 import jakarta.jms.JMSException;
@@ -13,6 +14,7 @@ import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsSession;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.meta.JmsSessionInfo;
+import org.apache.qpid.jms.util.MetaDataSupport;
 
 /** A Qpid JMS connection that reconnects through the table, and whose sessions have exact commits. */
 class FerryConnection extends JmsConnection {
@@ -20,6 +22,7 @@ class FerryConnection extends JmsConnection {
 
     private final Connector connector;
     private final Outcomes outcomes;
+    private volatile boolean isInterrupted;
 
     FerryConnection(Settings settings, JmsConnectionInfo info) throws JMSException {
         this(settings, info, new Connector(settings, info));
@@ -37,6 +40,7 @@ class FerryConnection extends JmsConnection {
 
     final void open(ExceptionListener listener) throws JMSException {
         try {
+            QpidInternals.checkVersion(MetaDataSupport.PROVIDER_VERSION);
             setExceptionListener(listener);
             connector.start();
             QpidInternals.connect(this);
@@ -54,11 +58,48 @@ class FerryConnection extends JmsConnection {
         return outcomes;
     }
 
+    final boolean isReconnecting() {
+        return isInterrupted || isConnected() && connector.current().failure() != null;
+    }
+
+    /** Waits for a moment, unless the connection has ended or the time is up. */
+    final void pauseForReconnect(Deadline deadline) throws JMSException {
+        checkClosedOrFailed();
+        if (!deadline.pause()) {
+            throw Reason.exception(Reason.CONNECTION_BROKEN, connector.describeLoss() + ", and sendTimeout has passed or the thread was interrupted; nothing was sent", null);
+        }
+    }
+
+    /** Qpid JMS also calls this after each failed attempt. */
+    @Override
+    public void onConnectionInterrupted(URI remote) {
+        if (!connector.isStillDown()) {
+            isInterrupted = true;
+            super.onConnectionInterrupted(remote);
+        }
+    }
+
+    @Override
+    public void onConnectionRestored(URI remote) {
+        isInterrupted = false;
+        super.onConnectionRestored(remote);
+    }
+
+    /** Fails with 2009 during a reconnect. Health checks call this, as Spring Boot's does, and through any pool. */
+    @Override
+    public ConnectionMetaData getMetaData() throws JMSException {
+        ConnectionMetaData data = super.getMetaData();
+        if (isReconnecting()) {
+            throw Reason.exception(Reason.CONNECTION_BROKEN, connector.describeLoss() + "; reconnecting", null);
+        }
+        return data;
+    }
+
     /** Every kind of session calls this from its constructor, before it begins its first transaction. Some call it again. */
     @Override
     protected void addSession(JmsSessionInfo info, JmsSession session) {
         if (session.isTransacted() && !(session.getTransactionContext() instanceof ExactTransactions)) {
-            session.setTransactionContext(session instanceof FerryXASession xa ? new XATransactions(xa, info.getId(), outcomes) : new ExactTransactions(session, info.getId(), outcomes));
+            session.setTransactionContext(session instanceof FerryXASession xa ? new XATransactions(xa, info.getId(), this) : new ExactTransactions(session, info.getId(), this));
         }
         super.addSession(info, session);
     }

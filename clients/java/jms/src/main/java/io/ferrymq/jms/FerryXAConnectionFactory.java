@@ -9,6 +9,7 @@ import jakarta.jms.XAQueueConnectionFactory;
 import jakarta.jms.XATopicConnection;
 import jakarta.jms.XATopicConnectionFactory;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
+import org.apache.qpid.jms.meta.JmsConnectionInfo;
 
 /** Connections for a JTA transaction manager. They must name one queue manager, because recovery has to find the branches there. */
 public class FerryXAConnectionFactory extends FerryConnectionFactory implements XAQueueConnectionFactory, XATopicConnectionFactory {
@@ -26,7 +27,8 @@ public class FerryXAConnectionFactory extends FerryConnectionFactory implements 
 
     @Override
     public XAConnection createXAConnection(String user, String password) throws JMSException {
-        FerryXAConnection connection = new FerryXAConnection(xaSettings(), configureConnectionInfo(user, password));
+        JmsConnectionInfo info = configureConnectionInfo(user, password);
+        FerryXAConnection connection = new FerryXAConnection(xaSettings(info), info);
         connection.open(getExceptionListener());
         return connection;
     }
@@ -34,7 +36,8 @@ public class FerryXAConnectionFactory extends FerryConnectionFactory implements 
     @Override
     public XAJMSContext createXAContext(String user, String password) {
         try {
-            FerryXAContext.Owner connection = new FerryXAContext.Owner(xaSettings(), configureConnectionInfo(user, password));
+            JmsConnectionInfo info = configureConnectionInfo(user, password);
+            FerryXAContext.Owner connection = new FerryXAContext.Owner(xaSettings(info), info);
             connection.open(getExceptionListener());
             return new FerryXAContext(connection);
         } catch (JMSException failure) {
@@ -42,8 +45,8 @@ public class FerryXAConnectionFactory extends FerryConnectionFactory implements 
         }
     }
 
-    private Settings xaSettings() throws JMSException {
-        Settings settings = settings(true);
+    private Settings xaSettings(JmsConnectionInfo info) throws JMSException {
+        Settings settings = settings(info, true);
         if (Ccdt.requiredName(settings.queueManager()).isEmpty()) {
             throw Reason.exception(Reason.Q_MGR_NAME_ERROR, "XA cannot use the group '" + settings.virtualHost()
                     + "', because recovery could reach another of its queue managers; set queueManager to one name", null);

@@ -2,20 +2,37 @@ package io.ferrymq.jms;
 
 import jakarta.jms.JMSException;
 import jakarta.jms.TransactionRolledBackException;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
 import javax.transaction.xa.Xid;
 import org.apache.qpid.jms.meta.JmsTransactionId;
 
-/** The XA calls of one session. A branch is that session's transaction until it is prepared, and from then on the queue manager's. */
+/**
+ * The XA calls of one session. A branch is that session's transaction until it is prepared, and from then on the queue manager's.
+ *
+ * <p>A session that joins another's branch is its guest. It works in its own transaction, merges that into the host's when it ends the
+ * branch, and passes later calls for the branch to the host.
+ */
 final class FerryXAResource implements XAResource {
+    /** The unprepared branches of this JVM, by the id of their queue manager and their Xid. */
+    private static final Map<String, FerryXAResource> HOSTS = new ConcurrentHashMap<>();
+
     private final FerryXASession session;
     private final Branch branch;
     private final Outcomes outcomes;
     /** It was refused because another branch has its Xid. The rollback that follows must not reach that one. */
     private volatile BranchId duplicate;
     private volatile int timeoutSeconds;
+    /** Its entry in {@link #HOSTS}, or blank. */
+    private volatile String hosted = "";
+    /** Null unless the session is in another's branch. */
+    private volatile Visit visit;
+
+    private record Visit(FerryXAResource host, String unitOfWork) {}
 
     FerryXAResource(FerryXASession session, Branch branch, Outcomes outcomes) {
         this.session = session;
@@ -30,28 +47,101 @@ final class FerryXAResource implements XAResource {
             throw error(XAException.XAER_RMFAIL, "the session is closed", null);
         }
         Deadline timeout = new Deadline(timeoutSeconds == 0 ? -1 : TimeUnit.SECONDS.toMillis(timeoutSeconds));
-        if (branch.start(BranchId.of(xid), flags, timeout) && session.getTransactionContext().isInDoubt()) {
+        BranchId id = BranchId.of(xid);
+        FerryXAResource host = (flags == TMJOIN || flags == TMRESUME) && !branch.is(id) ? HOSTS.get(key(id)) : null;
+        if (branch.start(id, host == null ? flags : TMNOFLAGS, timeout) && session.getTransactionContext().isInDoubt()) {
             // An earlier reconnect has left a transaction that cannot commit.
             session.discard();
+        }
+        if (host != null) {
+            try {
+                visit = new Visit(host, host.receive(id, this));
+            } catch (XAException refusal) {
+                session.discard();
+                session.finishBranch();
+                throw refusal;
+            }
+        } else if (flags == TMNOFLAGS) {
+            hosted = key(id);
+            HOSTS.putIfAbsent(hosted, this);
+        }
+    }
+
+    private String key(BranchId id) {
+        return session.queueManagerId() + " " + id;
+    }
+
+    /** No session can join its branch any more. */
+    void withdraw() {
+        HOSTS.remove(hosted, this);
+    }
+
+    private String receive(BranchId id, FerryXAResource guest) throws XAException {
+        try {
+            return session.flush(branch.host(id, guest, session.getTransactionContext().getTransactionId()));
+        } catch (JMSException failure) {
+            branch.release(id, guest, false);
+            throw error(XAException.XA_RBCOMMFAIL, failure.getMessage(), failure);
+        }
+    }
+
+    /** The resource that completes this branch. */
+    private FerryXAResource hostOf(BranchId id) {
+        FerryXAResource host = HOSTS.get(key(id));
+        return host != null && host.branch.hasGuest(this) ? host : this;
+    }
+
+    private void leave(BranchId id, boolean isIntact) {
+        Visit ended = visit;
+        visit = null;
+        session.finishBranch();
+        if (ended != null) {
+            ended.host().branch.release(id, this, isIntact);
         }
     }
 
     @Override
     public void end(Xid xid, int flags) throws XAException {
-        branch.end(BranchId.of(xid), flags);
+        BranchId id = BranchId.of(xid);
+        branch.end(id, flags);
+        Visit ending = visit;
+        // After TMFAIL the guest keeps its work until the rollback, as a host does.
+        if (ending != null && flags == TMSUCCESS) {
+            JmsTransactionId work = branch.beginCommit(id);
+            boolean isIntact = false;
+            try {
+                checkCanCommit(work);
+                if (work != null) {
+                    session.handOver(work, "merge " + ending.unitOfWork());
+                }
+                isIntact = true;
+            } catch (JMSException failure) {
+                session.discard();
+                throw error(XAException.XA_RBROLLBACK, "cannot add the work to branch " + id + ", whose first session must be open, with the same user: " + failure.getMessage(), failure);
+            } finally {
+                leave(id, isIntact);
+            }
+        }
     }
 
     @Override
     public int prepare(Xid xid) throws XAException {
         BranchId id = BranchId.of(xid);
+        int vote = hostOf(id).prepareOwn(id);
+        if (vote == XA_OK) {
+            branch.notePrepared(id);
+        }
+        return vote;
+    }
+
+    private int prepareOwn(BranchId id) throws XAException {
         JmsTransactionId work = branch.beginCommit(id);
         try {
             checkCanCommit(work);
             if (work == null) {
                 return XA_RDONLY;
             }
-            session.prepare(work, id);
-            branch.notePrepared();
+            session.handOver(work, "prepare " + id);
             return XA_OK;
         } catch (JMSException failure) {
             session.discard();
@@ -83,10 +173,14 @@ final class FerryXAResource implements XAResource {
     @Override
     public void commit(Xid xid, boolean onePhase) throws XAException {
         BranchId id = BranchId.of(xid);
-        if (!onePhase) {
+        if (onePhase) {
+            hostOf(id).commitOwn(id);
+        } else {
             endPrepared("commit", id);
-            return;
         }
+    }
+
+    private void commitOwn(BranchId id) throws XAException {
         JmsTransactionId work = branch.beginCommit(id);
         try {
             checkCanCommit(work);
@@ -116,12 +210,21 @@ final class FerryXAResource implements XAResource {
     @Override
     public void rollback(Xid xid) throws XAException {
         BranchId id = BranchId.of(xid);
-        if (branch.beginRollback(id)) {
+        FerryXAResource host = hostOf(id);
+        boolean isOwn = branch.beginRollback(id);
+        if (isOwn) {
+            List<XAResource> unfinished = branch.unfinishedGuests();
             session.discard();
-            session.finishBranch();
+            leave(id, false);
+            for (XAResource guest : unfinished) {
+                guest.rollback(id);
+            }
+        }
+        if (!equals(host)) {
+            host.rollback(id);
         } else if (id.equals(duplicate)) {
             duplicate = null;
-        } else {
+        } else if (!isOwn) {
             // Its messages may return to the same consumer, which must have finished with them.
             session.awaitEmptyCommit();
             endPrepared("rollback", id);
@@ -161,7 +264,7 @@ final class FerryXAResource implements XAResource {
         }
     }
 
-    /** Two sessions cannot join one branch. */
+    /** Separate branches need no merge, and sessions that are active at the same time need them. */
     @Override
     public boolean isSameRM(XAResource other) {
         return equals(other);

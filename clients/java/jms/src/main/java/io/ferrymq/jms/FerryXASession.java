@@ -20,6 +20,7 @@ import org.apache.qpid.jms.meta.JmsSessionId;
 import org.apache.qpid.jms.meta.JmsTransactionId;
 import org.apache.qpid.jms.policy.JmsDefaultPrefetchPolicy;
 import org.apache.qpid.jms.provider.Provider;
+import org.apache.qpid.proton.amqp.Binary;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,7 +30,7 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
 
     private final FerryConnection owner;
     private final Branch branch = new Branch();
-    private final XAResource resource;
+    private final FerryXAResource resource;
     /** The message for the next {@link #run()}. */
     private final AtomicReference<Message> loaded = new AtomicReference<>();
     /** Kept here, because Qpid JMS refuses to receive on a session that has one. */
@@ -57,8 +58,21 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
         return !isClosed() && !getTransactionContext().isInDoubt() && work.equals(getTransactionContext().getTransactionId());
     }
 
-    void prepare(JmsTransactionId work, BranchId xid) throws JMSException {
-        ControlLink.await(owner.connector().current().prepare(getSessionId(), work, xid), owner.outcomes().deadline());
+    String queueManagerId() {
+        return owner.connector().current().origin().id();
+    }
+
+    /** Waits until the queue manager has all the work so far, and returns the id of the unit of work that others can merge into. */
+    String flush(JmsTransactionId work) throws JMSException {
+        Wire wire = owner.connector().current();
+        transactions().noteWork();
+        ControlLink.await(wire.ask(getSessionId(), work, "flush"), owner.outcomes().deadline());
+        return wire.origin().unitOfWork((Binary) work.getProviderTxId());
+    }
+
+    /** Ends a transaction with a request that takes its work: {@code prepare} or {@code merge}. */
+    void handOver(JmsTransactionId work, String request) throws JMSException {
+        ControlLink.await(owner.connector().current().ask(getSessionId(), work, request), owner.outcomes().deadline());
         // The second phase need not wait for this. But a closed consumer detaches only with it, and until then may exclude the next one.
         transactions().endPrepared(work, !hasClosedConsumer.getAndSet(false));
     }
@@ -96,6 +110,8 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
     @Override
     protected boolean shutdown(Throwable cause) throws JMSException {
         awaitEmptyCommit();
+        // A connection that fails may shut down a session that is still being constructed.
+        Optional.ofNullable(resource).ifPresent(FerryXAResource::withdraw);
         return super.shutdown(cause);
     }
 
@@ -133,6 +149,7 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
     }
 
     void finishBranch() {
+        resource.withdraw();
         try {
             if (branch.finish()) {
                 super.close();
@@ -182,6 +199,19 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
             FailureCause.set(cause);
             discard();
             finishBranch();
+        }
+    }
+
+    /** A listener has returned without starting a branch, so its message is acknowledged. */
+    void commitStrayWork() {
+        if (branch.hasWorkWithoutBranch()) {
+            try {
+                transactions().commit();
+            } catch (JMSException failure) {
+                owner.onAsyncException(failure);
+            } finally {
+                finishBranch();
+            }
         }
     }
 

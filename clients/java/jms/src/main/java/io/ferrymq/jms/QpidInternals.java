@@ -4,14 +4,22 @@ import jakarta.jms.JMSException;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.util.MessageQueue;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The two members of Qpid JMS that the library needs and a subclass cannot reach. */
 final class QpidInternals {
+    private static final Logger LOG = LoggerFactory.getLogger(QpidInternals.class);
+    /** As in the POMs of the two variants. */
+    private static final String TESTED = JMSException.class.getName().startsWith("javax") ? "1.17.0" : "2.11.0";
+    private static final Set<String> SEEN = ConcurrentHashMap.newKeySet();
     private static final Method CONNECT;
     private static final Field BUFFER;
 
@@ -26,6 +34,13 @@ final class QpidInternals {
     }
 
     private QpidInternals() {}
+
+    /** Another version may have both members and still behave differently. */
+    static void checkVersion(String version) {
+        if (!TESTED.equals(version) && SEEN.add(version)) {
+            LOG.warn("Qpid JMS is version {}, but failover and transactions are tested only with {}; let ferrymq-jms choose the version", version, TESTED);
+        }
+    }
 
     static void connect(JmsConnection connection) throws JMSException {
         try {

@@ -12,36 +12,62 @@ import java.security.GeneralSecurityException;
 import java.security.KeyException;
 import java.security.KeyFactory;
 import java.security.KeyStore;
+import java.security.Principal;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.ArrayList;
 import java.util.Base64;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
-import javax.net.ssl.X509ExtendedTrustManager;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The trusted authorities and the client's identity. They are read for each connection, so renewed files take effect.
  * Where a path is null, the JVM's trust store or key store applies.
+ *
+ * @param own the application's context, which replaces all files; may be null
  */
-record TlsFiles(String ca, String cert, String key, String keyPasswordFile) {
+record TlsFiles(String ca, String cert, String key, String keyPasswordFile, String keyAlias, Supplier<SSLContext> own) {
+    private static final Logger LOG = LoggerFactory.getLogger(TlsFiles.class);
+    /** The aliases of each key store in which nothing has chosen a key; empty after the warning. */
+    private static final Map<TlsFiles, List<String>> UNCHOSEN = new ConcurrentHashMap<>();
     private static final Pattern PEM_KEY = Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END");
 
-    X509ExtendedTrustManager trustManager() throws JMSException {
+    /** {@code label} is the entry's CERTLABL, or blank. */
+    SSLContext context(String label) throws JMSException, GeneralSecurityException {
+        if (own != null) {
+            return own.get();
+        }
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(keyManagers(label), trustManagers(), null);
+        return context;
+    }
+
+    private TrustManager[] trustManagers() throws JMSException {
         try {
             TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
             factory.init(ca == null ? null : authorities());
-            return (X509ExtendedTrustManager) factory.getTrustManagers()[0];
+            return factory.getTrustManagers();
         } catch (IOException | GeneralSecurityException failure) {
             throw unreadable(ca == null ? "javax.net.ssl.trustStore" : ca, failure);
         }
     }
 
-    KeyManager[] keyManagers() throws JMSException {
+    private KeyManager[] keyManagers(String label) throws JMSException {
         String path = cert == null ? System.getProperty("javax.net.ssl.keyStore") : cert;
         if (path == null) {
             return new KeyManager[0];
@@ -49,10 +75,43 @@ record TlsFiles(String ca, String cert, String key, String keyPasswordFile) {
         try {
             char[] password = password().toCharArray();
             KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-            factory.init(read(path).contains("-----BEGIN") ? identity(path, password) : KeyStore.getInstance(new File(path), password), password);
+            factory.init(read(path).contains("-----BEGIN") ? identity(path, password) : chosenKey(path, password, label), password);
             return factory.getKeyManagers();
         } catch (IOException | GeneralSecurityException | IllegalArgumentException failure) {
             throw unreadable(path + " or its key", failure);
+        }
+    }
+
+    /** A store with one key needs no label, so the same table also serves clients whose aliases differ. */
+    private KeyStore chosenKey(String path, char[] password, String label) throws IOException, GeneralSecurityException, JMSException {
+        KeyStore store = KeyStore.getInstance(new File(path), password);
+        List<String> aliases = new ArrayList<>();
+        for (String alias : new TreeSet<>(Collections.list(store.aliases()))) {
+            if (store.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class)) {
+                aliases.add(alias);
+            }
+        }
+        if (keyAlias == null && aliases.size() <= 1) {
+            return store;
+        }
+        String alias = keyAlias == null ? label : keyAlias;
+        if (keyAlias == null && label.isEmpty()) {
+            UNCHOSEN.putIfAbsent(this, aliases);
+            return store;
+        }
+        if (!store.isKeyEntry(alias)) {
+            throw Reason.exception(Reason.KEY_REPOSITORY_ERROR, path + " has no key '" + alias + "'; set keyAlias to one of " + aliases, null);
+        }
+        KeyStore chosen = emptyStore();
+        chosen.setKeyEntry(alias, store.getKey(alias, password), password, store.getCertificateChain(alias));
+        return chosen;
+    }
+
+    /** Warns once if the JVM has had to choose among several keys. */
+    void noteIdentity(Principal used) {
+        List<String> aliases = UNCHOSEN.replace(this, List.of());
+        if (aliases != null && !aliases.isEmpty()) {
+            LOG.warn("the key store has several keys, and the JVM has chosen {}; set keyAlias to one of {}", used, aliases);
         }
     }
 

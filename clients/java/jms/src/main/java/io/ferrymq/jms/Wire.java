@@ -82,13 +82,14 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
         return failure() == null && session(envelope.getProducerId().getParentId()).filter(WireSession::isTransacted).isEmpty();
     }
 
-    CompletableFuture<String> prepare(JmsSessionId sessionId, JmsTransactionId transaction, BranchId xid) throws JMSException {
+    /** Sends a request as part of a transaction. */
+    CompletableFuture<String> ask(JmsSessionId sessionId, JmsTransactionId transaction, String request) throws JMSException {
         WireSession session = sessions.get(sessionId);
         Binary id = session == null ? null : session.idOf(transaction);
         if (id == null) {
             throw Reason.exception(Reason.BACKED_OUT, "the connection was lost during the transaction", failure());
         }
-        return session.control().ask("prepare " + xid, id);
+        return session.control().ask(request, id);
     }
 
     @Override

@@ -27,8 +27,8 @@ final class XATransactions extends ExactTransactions {
      */
     private final AtomicReference<JmsTransactionId> failed = new AtomicReference<>();
 
-    XATransactions(FerryXASession session, JmsSessionId id, Outcomes outcomes) {
-        super(session, id, outcomes);
+    XATransactions(FerryXASession session, JmsSessionId id, FerryConnection owner) {
+        super(session, id, owner);
         this.session = session;
     }
 
@@ -60,10 +60,24 @@ final class XATransactions extends ExactTransactions {
 
     @Override
     public void send(JmsConnection connection, JmsOutboundMessageDispatch envelope, ProviderSynchronization outcome) throws JMSException {
+        // Without the lock, so that a transaction manager can roll the branch back meanwhile.
+        awaitEmptyCommit();
+        awaitConnection();
         synchronized (session.branch()) {
             awaitEmptyCommit();
-            session.branch().admit(getTransactionId(), false);
-            super.send(connection, envelope, outcome);
+            boolean isAlone = session.branch().admit(getTransactionId(), false);
+            noteWork();
+            try {
+                super.send(connection, envelope, outcome);
+            } catch (JMSException | RuntimeException failure) {
+                if (isAlone) {
+                    session.discard();
+                }
+                throw failure;
+            }
+            if (isAlone) {
+                commit();
+            }
         }
     }
 
@@ -72,10 +86,11 @@ final class XATransactions extends ExactTransactions {
         JmsConsumerInfo consumer = envelope.getConsumerInfo();
         synchronized (session.branch()) {
             awaitEmptyCommit();
+            boolean isAlone = false;
             if (type == ACK_TYPE.ACCEPTED && !consumer.isBrowser()) {
                 JmsTransactionId broken = consumer.isListener() ? failed.getAndSet(null) : null;
                 try {
-                    session.branch().admit(broken == null ? getTransactionId() : broken, consumer.isListener() || session.isLoading());
+                    isAlone = session.branch().admit(broken == null ? getTransactionId() : broken, consumer.isListener() || session.isLoading());
                 } catch (JMSException refusal) {
                     super.acknowledge(connection, envelope, ACK_TYPE.RELEASED);
                     throw refusal;
@@ -85,6 +100,9 @@ final class XATransactions extends ExactTransactions {
                 }
             }
             super.acknowledge(connection, envelope, type);
+            if (isAlone) {
+                commit();
+            }
         }
     }
 }

@@ -386,4 +386,59 @@ class Branches {
         }
         assertEquals(201, Site.drain(out).size());
     }
+
+    /** Moves a message in a session of another connection, which joins the branch. */
+    private XAResource join(XAConnection other, String text) throws Exception {
+        XASession guest = other.createXASession();
+        other.start();
+        Site.put(in, text);
+        guest.getXAResource().start(xid, XAResource.TMJOIN);
+        try (MessageConsumer consumer = guest.createConsumer(in)) {
+            guest.createProducer(out).send(consumer.receive(Site.PATIENCE));
+        }
+        return guest.getXAResource();
+    }
+
+    @Test
+    void regressionOneOutcomeCoversTheSessionsThatJoinABranch() throws Exception {
+        for (boolean commits : List.of(true, false)) {
+            transfer(session, xid, "first");
+            XAResource guest;
+            try (XAConnection other = Site.factory().createXAConnection()) {
+                guest = join(other, "second");
+                fails(XAException.XAER_PROTO, () -> resource.prepare(xid));
+                guest.end(xid, XAResource.TMSUCCESS);
+            }
+            holds("", "");
+            if (commits) {
+                assertEquals(XAResource.XA_OK, guest.prepare(xid));
+                guest.commit(xid, false);
+                holds("", "first,second");
+            } else {
+                guest.rollback(xid);
+                holds("first,second", "");
+            }
+            fails(XAException.XAER_NOTA, () -> connection.createXASession().getXAResource().start(xid, XAResource.TMJOIN));
+        }
+    }
+
+    @Test
+    void aBranchThatLosesEitherSessionCannotCommit() throws Exception {
+        transfer(session, xid, "first");
+        try (Relay second = new Relay(); XAConnection other = second.factory().createXAConnection()) {
+            XAResource guest = join(other, "second");
+            second.interrupt(other);
+            fails(XAException.XA_RBCOMMFAIL, () -> guest.end(xid, XAResource.TMSUCCESS));
+            fails(XAException.XA_RBROLLBACK, () -> guest.commit(xid, true));
+            assertEquals(Set.of("first", "second"), Set.of(Site.text(Site.take(in)), Site.text(Site.take(in))));
+
+            resource.start(xid, XAResource.TMNOFLAGS);
+            resource.end(xid, XAResource.TMSUCCESS);
+            XAResource next = join(other, "third");
+            relay.interrupt(connection);
+            fails(XAException.XA_RBROLLBACK, () -> next.end(xid, XAResource.TMSUCCESS));
+            next.rollback(xid);
+        }
+        holds("third", "");
+    }
 }

@@ -196,4 +196,27 @@ class Commits {
             Site.fails("2003", "2030", session::commit);
         }
     }
+
+    @Test
+    void regressionOnlyATransactionWithWorkIsLostWithItsConnection() throws Exception {
+        Queue queue = Site.queue("");
+        try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
+            Session busy = send(connection, queue);
+            Session idle = connection.createSession(Session.SESSION_TRANSACTED);
+            MessageProducer producer = idle.createProducer(queue);
+            relay.leadTo(null);
+            relay.cutAndAwaitAttempt();
+            Site.fails("2003", "the connection to QM1 was lost", busy::commit);
+            idle.commit();
+            Future<Void> sending = Site.inBackground(() -> {
+                producer.send(idle.createTextMessage("waited"));
+                idle.commit();
+                return null;
+            });
+            relay.cutAndAwaitAttempt();
+            relay.leadTo(Site.listener(1, "mq"));
+            sending.get();
+            assertEquals(List.of("waited"), Site.drain(queue));
+        }
+    }
 }

@@ -32,7 +32,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import javax.naming.NamingException;
-import javax.net.ssl.SSLContext;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
 import javax.transaction.xa.Xid;
@@ -142,8 +141,6 @@ class Connecting {
         assertEquals(Site.listener(1, "mq").getPort(), port(factory));
         factory.setCa(Site.certificate("admin.crt").toString());
         Site.fails("2393", "certification path", () -> port(factory));
-        factory.setSslContext(SSLContext.getDefault());
-        Site.fails("2298", "sslContext", () -> port(factory));
     }
 
     @Test

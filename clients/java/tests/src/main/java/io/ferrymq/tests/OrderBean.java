@@ -8,18 +8,21 @@ import jakarta.ejb.MessageDriven;
 import jakarta.ejb.MessageDrivenContext;
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
+import jakarta.jms.JMSContext;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.MessageListener;
 import jakarta.jms.Session;
+import jakarta.transaction.InvalidTransactionException;
 import jakarta.transaction.RollbackException;
 import jakarta.transaction.SystemException;
+import jakarta.transaction.Transaction;
 import jakarta.transaction.TransactionManager;
 import java.lang.reflect.Proxy;
 import java.util.Map;
 import javax.transaction.xa.XAResource;
 
-/** Sends a receipt for each order. "poison" always fails after that, "flaky" does once, and "crash" once ends the server between the phases. */
+/** Sends a receipt for each order, and a copy of it through a JMSContext. "poison" always fails after that, "flaky" does once, and "crash" once ends the server between the phases. */
 @MessageDriven(activationConfig = {
     @ActivationConfigProperty(propertyName = "jndiParameters", propertyValue = "java.naming.factory.initial=io.ferrymq.jms.FerryInitialContextFactory"),
     @ActivationConfigProperty(propertyName = "connectionFactory", propertyValue = "XAConnectionFactory"),
@@ -40,7 +43,12 @@ public class OrderBean implements MessageListener {
             String receipt = message.getBody(String.class) + message.getIntProperty("JMSXDeliveryCount");
             Session session = connection.createSession();
             session.createProducer(session.createQueue("BEAN.RECEIPTS")).send(session.createTextMessage(receipt));
-            if (receipt.startsWith("poison")) {
+            try (JMSContext context = factory.createContext()) {
+                context.createProducer().send(context.createQueue("BEAN.COPIES"), receipt);
+            }
+            if (receipt.startsWith("good")) {
+                sendOutsideTransaction();
+            } else if (receipt.startsWith("poison")) {
                 RuntimeException failure = new IllegalArgumentException("unknown article");
                 FailureCause.set(failure);
                 throw failure;
@@ -49,8 +57,19 @@ public class OrderBean implements MessageListener {
             } else if ("crash1".equals(receipt)) {
                 transactions.getTransaction().enlistResource(haltingAtPrepare());
             }
-        } catch (JMSException | RollbackException | SystemException failure) {
+        } catch (JMSException | RollbackException | SystemException | InvalidTransactionException failure) {
             throw new EJBException(failure);
+        }
+    }
+
+    private void sendOutsideTransaction() throws JMSException, SystemException, InvalidTransactionException {
+        Transaction suspended = transactions.suspend();
+        try (Connection connection = factory.createConnection(); JMSContext context = factory.createContext()) {
+            Session session = connection.createSession();
+            session.createProducer(session.createQueue("BEAN.OUTSIDE")).send(session.createTextMessage("classic"));
+            context.createProducer().send(context.createQueue("BEAN.OUTSIDE"), "simplified");
+        } finally {
+            transactions.resume(suspended);
         }
     }
 

@@ -11,7 +11,9 @@ import jakarta.jms.JMSContext;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Queue;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -28,6 +30,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsQueue;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.function.Executable;
 
 /** The three nodes in the directory SITE, which the harness runs. */
@@ -169,5 +172,22 @@ final class Site {
         JMSException failure = assertThrows(JMSException.class, call);
         assertEquals(code, failure.getErrorCode(), failure::toString);
         assertTrue(failure.getMessage().contains(words), failure::toString);
+    }
+
+    static String connName(InetSocketAddress address) {
+        return address.getHostString() + "(" + address.getPort() + ")";
+    }
+
+    /** What the whole JVM logs meanwhile. */
+    static String logOf(Executable steps) {
+        PrintStream usual = System.err;
+        ByteArrayOutputStream log = new ByteArrayOutputStream();
+        System.setErr(new PrintStream(log, true, StandardCharsets.UTF_8));
+        try {
+            Assertions.assertDoesNotThrow(steps, () -> log.toString(StandardCharsets.UTF_8));
+        } finally {
+            System.setErr(usual);
+        }
+        return log.toString(StandardCharsets.UTF_8);
     }
 }

@@ -30,7 +30,9 @@ class WildFly {
         Queue orders = new JmsQueue("BEAN.ORDERS");
         Queue receipts = new JmsQueue("BEAN.RECEIPTS");
         Site.mqsc("DEFINE QLOCAL(BEAN.ORDERS) REPLACE BOTHRESH(3) BOQNAME(" + backouts + ")");
-        Site.mqsc("DEFINE QLOCAL(BEAN.RECEIPTS) REPLACE");
+        for (String name : List.of("RECEIPTS", "COPIES", "OUTSIDE")) {
+            Site.mqsc("DEFINE QLOCAL(BEAN." + name + ") REPLACE");
+        }
         Site.put(orders, "good", "flaky", "poison");
         Path base = Files.createTempDirectory(Site.DIRECTORY, "wildfly");
         Path log = base.resolve("output");
@@ -62,6 +64,8 @@ class WildFly {
             Files.readAllLines(log).stream().filter(line -> !line.startsWith("\t")).forEach(System.out::println);
         }
         assertEquals(List.of(List.of(), List.of()), List.of(Site.drain(orders), Site.drain(receipts)));
+        assertEquals(List.of("crash2", "flaky2", "good1"), Site.drain(new JmsQueue("BEAN.COPIES")).stream().sorted().toList());
+        assertEquals(List.of("classic", "simplified"), Site.drain(new JmsQueue("BEAN.OUTSIDE")));
     }
 
     private static int branches() throws XAException {

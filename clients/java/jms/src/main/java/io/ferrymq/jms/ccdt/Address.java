@@ -37,15 +37,17 @@ public record Address(String host, int port) {
         return LOOPBACK.matcher(host).matches();
     }
 
-    boolean isValid() {
-        if (!host.contains(":")) {
-            return host.length() <= HOST_LENGTH_MAX && NAME.matcher(host).matches();
-        }
+    /** Whether Java takes it as the host of a URI. It refuses some names that resolve, such as {@code mq_1}. */
+    public boolean fitsUri() {
         try {
             return new URI("//" + this).getPort() == port;
         } catch (URISyntaxException invalid) {
             return false;
         }
+    }
+
+    boolean isValid() {
+        return host.contains(":") ? fitsUri() : host.length() <= HOST_LENGTH_MAX && NAME.matcher(host).matches();
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.ferrymq.jms.ccdt;
 
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.security.SecureRandom;
@@ -23,8 +24,8 @@ public final class Ccdt {
     /** With a copy in hand, a slow web server delays a failover by no more than this. */
     private static final long DOWNLOAD_WAIT_MS = 200;
 
-    /** Null for MQSERVER. */
-    private final Location location;
+    /** Null for a list of addresses. */
+    private final Source location;
     private final List<Channel> fixed;
     private final AtomicLong downloadedAt = new AtomicLong(System.nanoTime());
     private final AtomicBoolean isDownloading = new AtomicBoolean();
@@ -32,7 +33,12 @@ public final class Ccdt {
     private byte[] data;
     private String lastFault = "";
 
-    private Ccdt(Location location, List<Channel> fixed) {
+    /** Where a table is read from. Errors show its {@code toString()}. */
+    public interface Source {
+        byte[] read() throws IOException, CcdtException;
+    }
+
+    private Ccdt(Source location, List<Channel> fixed) {
         this.location = location;
         this.fixed = fixed;
     }
@@ -40,6 +46,26 @@ public final class Ccdt {
     /** The table at a path or URL. */
     public static Ccdt at(String location) throws CcdtException {
         return new Ccdt(Location.parse(location), List.of());
+    }
+
+    public static Ccdt at(Source source) {
+        return new Ccdt(source, List.of());
+    }
+
+    /** One channel at the addresses of a CONNAME. Without {@code tls} it uses plain text if all of them are on this machine. */
+    public static Ccdt of(String channel, String connectionNames, boolean tls) throws CcdtException {
+        List<Address> addresses = Address.parseAll(connectionNames);
+        if (addresses.isEmpty() || !addresses.stream().allMatch(Address::isValid)) {
+            throw new CcdtException("invalid connName '" + connectionNames + "'; use host(port)[,host(port)]");
+        }
+        if (channel == null || !channel.matches(Channel.NAME_PATTERN)) {
+            throw new CcdtException("connName needs a channel of 1 to 20 letters, digits or . _ / %; set one such as APP.SVRCONN");
+        }
+        return of(channel, addresses, tls || !addresses.stream().allMatch(Address::isLoopback));
+    }
+
+    private static Ccdt of(String channel, List<Address> addresses, boolean tls) {
+        return new Ccdt(null, List.of(new Channel(0, channel, addresses, "", 0, true, "yes", tls ? "ANY" : "", "", "", 0, "")));
     }
 
     /** What MQSERVER, MQCCDTURL, or MQCHLLIB and MQCHLTAB name. {@code tls} applies to MQSERVER. */
@@ -53,7 +79,7 @@ public final class Ccdt {
         if (addresses.isEmpty() || !addresses.stream().allMatch(Address::isValid)) {
             throw new CcdtException("invalid MQSERVER '" + server + "'; use CHANNEL/TCP/host(port)[,host(port)]");
         }
-        return new Ccdt(null, List.of(new Channel(0, parts.group(1), addresses, "", 0, true, "yes", tls ? "ANY" : "", "", 0, "")));
+        return of(parts.group(1), addresses, tls);
     }
 
     /** The name that the queue manager must have; none for a group. */
@@ -69,7 +95,7 @@ public final class Ccdt {
         try {
             if (selection == null) {
                 load();
-            } else if (location.file() != null) {
+            } else if (location instanceof Location place && place.file() != null) {
                 reload();
             } else if (System.nanoTime() - downloadedAt.get() > DOWNLOAD_INTERVAL && !isDownloading.getAndSet(true)) {
                 download();
@@ -118,7 +144,12 @@ public final class Ccdt {
     }
 
     private synchronized void load() throws CcdtException {
-        byte[] read = location.read();
+        byte[] read;
+        try {
+            read = location.read();
+        } catch (IOException failure) {
+            throw new CcdtException(2278, "cannot read the table: " + failure, failure);
+        }
         if (!Arrays.equals(read, data)) {
             Table table = new Table(read);
             table.warnings().stream().limit(WARNINGS_MAX).forEach(warning -> LOG.warn("{}: {}", location, warning));
@@ -127,7 +158,8 @@ public final class Ccdt {
         }
     }
 
-    private static String hostName() {
+    /** The name of this machine or pod. */
+    public static String hostName() {
         try {
             return InetAddress.getLocalHost().getHostName();
         } catch (UnknownHostException unresolved) {

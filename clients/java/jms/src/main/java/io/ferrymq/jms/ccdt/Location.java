@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /** Where a table is: a file, or else an HTTP or HTTPS URL. */
-record Location(Path file, URI url) {
+record Location(Path file, URI url) implements Ccdt.Source {
     private static final int TIMEOUT_MS = 5000;
     private static final int BLOCK_BYTES = 64 << 10;
 
@@ -46,14 +46,15 @@ record Location(Path file, URI url) {
             return parse(url);
         }
         if (directory.isEmpty() && name.isEmpty()) {
-            throw new CcdtException("no CCDT is given; set the connection factory's ccdt, or MQCCDTURL or MQSERVER");
+            throw new CcdtException("no CCDT is given; set the connection factory's ccdt, or its connName and channel, or MQCCDTURL or MQSERVER");
         }
         boolean isAlone = directory.isEmpty() || new File(name).isAbsolute() && new File(name).exists();
         return parse(isAlone ? name : directory.replaceFirst("/$", "") + "/" + (name.isEmpty() ? "AMQCLCHL.TAB" : name.replaceFirst("^/", "")));
     }
 
     /** Stops soon after the longest table. */
-    byte[] read() throws CcdtException {
+    @Override
+    public byte[] read() throws CcdtException {
         try {
             if (file == null) {
                 return download();

@@ -15,8 +15,7 @@ final class Table {
             List.of("connectionManagement", "heartbeatInterval", "use heartbeatTimeout"),
             List.of("connectionManagement", "keepAliveInterval", "use heartbeatTimeout"),
             List.of("connectionManagement", "localAddress", "the operating system chooses the local address"),
-            List.of("connectionManagement", "sharingConversations", "each connection has its own socket"),
-            List.of("transmissionSecurity", "certificateLabel", "use cert and key"));
+            List.of("connectionManagement", "sharingConversations", "each connection has its own socket"));
 
     private final List<UnknownKey> unknown = new ArrayList<>();
     private final List<Channel> channels = new ArrayList<>();
@@ -74,7 +73,7 @@ final class Table {
                 (int) management.getOrDefault("clientWeight", 0),
                 !"none".equals(management.get("affinity")),
                 ((String) management.getOrDefault("defaultReconnect", "yes")).replace("qmgr", "queueManager"),
-                cipherSpec, peerName,
+                cipherSpec, peerName, (String) security.getOrDefault("certificateLabel", ""),
                 (int) Json.object(entry.get("general")).getOrDefault("maximumMessageLength", 0),
                 String.join("; ", obstacles));
     }

@@ -134,7 +134,9 @@ public final class Vectors {
         for (Value row : json.all("accepted")) {
             Table table = table(row.text("text"));
             Channel channel = table.channels().get(0);
-            row.expect("warnings", table.warnings().stream().map(it -> it.split(": ")[0]).sorted().toList());
+            // The other clients warn of a label, which this library uses.
+            Stream<String> label = channel.certificateLabel().isEmpty() ? Stream.of() : Stream.of("$.channel[0].transmissionSecurity.certificateLabel");
+            row.expect("warnings", Stream.concat(label, table.warnings().stream().map(it -> it.split(": ")[0])).sorted().toList());
             row.expect("usable", channel.unusable().isEmpty());
             row.expect("addresses", row.has("addresses") ? channel.addresses() : null);
             row.expect("cipher_spec", row.has("cipher_spec") ? channel.cipherSpec() : null);
