@@ -15,6 +15,7 @@
     <module>jms</module>
     <module>jms-javax</module>
     <module>spring-boot-starter</module>
+    <module>spring-boot3-starter</module>
   </modules>
 
   <profiles>
@@ -25,6 +26,8 @@
         <module>bridge</module>
         <module>benchmark</module>
         <module>tests</module>
+        <module>tests/boot3</module>
+        <module>tests/boot4</module>
       </modules>
     </profile>
   </profiles>

@@ -7,7 +7,7 @@
     <version>0.4.0</version>
   </parent>
   <artifactId>ferrymq-spring-boot-starter</artifactId>
-  <description>Configures JMS in Spring Boot for FerryMQ</description>
+  <description>Configures JMS in Spring Boot 4 for FerryMQ</description>
 
   <dependencies>
     <dependency>

@@ -8,11 +8,15 @@ import com.atomikos.jms.AtomikosConnectionFactoryBean;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Queue;
+import java.io.File;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -115,5 +119,33 @@ class Starter {
         Site.ferrymq("mqsc", "QM2", "-e", "DEFINE QLOCAL(FAILED) REPLACE", "-e", "DEFINE QLOCAL(SHOP) REPLACE BOTHRESH(2) BOQNAME(FAILED)");
         Path table = Site.table(Site.entry(Site.listener(2, "mq"), "CN=QM2"));
         Site.output(Site.java(Shop.class.getName(), "--ferrymq.ccdt=" + table, "--ferrymq.queue-manager=*QM1", "--ferrymq.prefetch-policy.all=10", "--orders=SHOP", "--backouts=FAILED"));
+    }
+
+    /** The table in SITE is on it too. */
+    private static String classPath(int boot) {
+        return "%1$s/ferrymq-tests/classes:%1$s/ferrymq-tests-boot%2$d/lib/*:%3$s:%4$s".formatted(Site.BUILD, boot, jars("ferrymq-tests", "junit|slf4j-simple"), Site.DIRECTORY);
+    }
+
+    private static String jars(String module, String prefixes) {
+        File folder = Site.BUILD.resolve(module).resolve("lib").toFile();
+        return Stream.of(folder.listFiles()).filter(jar -> jar.getName().matches("(" + prefixes + ").*")).map(File::toString).collect(Collectors.joining(":"));
+    }
+
+    /** Spring Boot chooses other versions of Netty than Qpid JMS does. */
+    @Test
+    @Timeout(600)
+    void theFailoverCasesPassUnderTheDependencyManagementOfSpringBoot3And4() throws Exception {
+        for (int boot : List.of(3, 4)) {
+            ProcessBuilder java = Site.java("-Dorg.slf4j.simpleLogger.log.org.apache.qpid.jms=info", "-cp", classPath(boot), Suites.class.getName(), "boot");
+            java.command().addAll(java.command().indexOf("java"), List.of("env -u MQCCDTURL -u FERRYMQ_CA -u FERRYMQ_CERT -u FERRYMQ_KEY".split(" ")));
+            Site.output(java);
+        }
+    }
+
+    @Test
+    void theStarterForSpringBoot4NamesTheOneFor3() throws Exception {
+        String path = classPath(3) + ":" + jars("ferrymq-tests-boot4", "spring-boot-jms|spring-boot-transaction");
+        String output = Site.output(Site.java("-cp", path, Shop.class.getName()), false);
+        assertTrue(output.contains("replace it with io.ferrymq:ferrymq-spring-boot3-starter"), output);
     }
 }
