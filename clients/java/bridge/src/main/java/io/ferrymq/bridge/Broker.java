@@ -1,8 +1,10 @@
 package io.ferrymq.bridge;
 
 import jakarta.jms.JMSException;
+import jakarta.jms.Session;
 import jakarta.jms.XAConnection;
 import jakarta.jms.XAConnectionFactory;
+import java.util.Enumeration;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
 import org.slf4j.Logger;
@@ -22,6 +24,19 @@ final class Broker {
 
     XAConnection connect() throws JMSException {
         return factory.createXAConnection();
+    }
+
+    /** The messages that a browser sees. */
+    long count(String queue) throws JMSException {
+        try (XAConnection connection = connect()) {
+            Session session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+            connection.start();
+            long count = 0;
+            for (Enumeration<?> messages = session.createBrowser(session.createQueue(queue)).getEnumeration(); messages.hasMoreElements(); messages.nextElement()) {
+                count++;
+            }
+            return count;
+        }
     }
 
     /** Keeps one connection for recovery, and replaces it when it fails. */

@@ -60,7 +60,7 @@ class Bridging {
 
     @AfterEach
     void stop() {
-        running.values().forEach(Process::destroyForcibly);
+        running.values().forEach(process -> process.destroyForcibly().onExit().join());
     }
 
     private Process restart(ProcessBuilder command) throws Exception {
@@ -79,9 +79,7 @@ class Bridging {
     @Timeout(600)
     void everyMessageCrossesOnceInEachDirection() throws Exception {
         Site.mqsc("DEFINE QLOCAL(REPLIES) REPLACE BOTHRESH(5) BOQNAME(ORDERS.BACKOUT)");
-        // The nodes' address is this test's own, and so are the ports just above theirs.
-        InetSocketAddress node = Site.listener(1, "mq");
-        String url = "tcp://" + node.getHostString() + ":" + (node.getPort() + 50);
+        String url = brokerUrl();
         classic = new ActiveMQConnectionFactory(url);
         Files.writeString(Site.DIRECTORY.resolve("bridge.properties"), Files.readString(Path.of("bridge/bridge.properties")).replaceFirst("tcp://[^?]*", url));
         ProcessBuilder broker = Site.java(Bridging.class.getName(), url);
@@ -106,6 +104,41 @@ class Bridging {
             assertEquals(replies, request.getJMSReplyTo());
         }
         arrivals(classic, "replies");
+    }
+
+    private static String brokerUrl() throws Exception {
+        // The nodes' address is this test's own, and so are the ports just above theirs.
+        InetSocketAddress node = Site.listener(1, "mq");
+        return "tcp://" + node.getHostString() + ":" + (node.getPort() + 50);
+    }
+
+    /** {@code settings} override those of the example. */
+    private static void migrate(String name, String classPath, String settings) throws Exception {
+        String example = Files.readString(Path.of("bridge/bridge.properties")).replaceAll("(?m)^(in|out)\\..*", "");
+        Path file = Files.writeString(Site.DIRECTORY.resolve(name + ".properties"), example + "name=%1$s\nlog=%1$s\nin.mixed=%1$s\ntransactionTimeout=10\n".formatted(name) + settings);
+        Site.output(Site.java("-cp", classPath, Migration.class.getName(), file.toString()));
+    }
+
+    @Test
+    @Timeout(1800)
+    void aDrainOfClassicSurvivesFiveKills() throws Exception {
+        String url = brokerUrl();
+        ProcessBuilder broker = Site.java(Bridging.class.getName(), url).directory(Files.createTempDirectory(Site.DIRECTORY, "classic").toFile());
+        assertEquals("ready", restart(broker).inputReader().readLine());
+        migrate("CLASSIC", System.getProperty("java.class.path"), "jndi.java.naming.provider.url=" + url + "?jms.prefetchPolicy.all=100&jms.redeliveryPolicy.maximumRedeliveries=-1");
+    }
+
+    @Test
+    @Timeout(1800)
+    void aDrainOfArtemisSurvivesFiveKills() throws Exception {
+        String url = brokerUrl();
+        String reference = Files.readString(Path.of("../../tests/amqp-clients/jms/artemis.xml"));
+        Path configuration = Files.writeString(Site.DIRECTORY.resolve("artemis.xml"), reference.replaceFirst("tcp://.*AMQP", url + "?protocols=CORE"));
+        String server = Site.BUILD.resolve("ferrymq-tests/classes") + ":" + System.getenv("FERRYMQ_AMQP_CLIENTS") + "/artemis/lib/*";
+        assertTrue(restart(Site.java("-cp", server, ArtemisServer.class.getName(), configuration.toUri().toString())).inputReader().lines().anyMatch("ready"::equals));
+        // The benchmark has Artemis's client, with a Netty that suits both.
+        String client = System.getProperty("java.class.path").replaceFirst(":", ":" + Site.BUILD.resolve("ferrymq-benchmark/lib") + "/*:");
+        migrate("ARTEMIS", client, "jndi.java.naming.factory.initial=org.apache.activemq.artemis.jndi.ActiveMQInitialContextFactory\njndi.java.naming.provider.url=" + url);
     }
 
     /** Sends a batch in each direction, and returns while the bridge is moving them. */
