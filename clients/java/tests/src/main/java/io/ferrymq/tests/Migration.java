@@ -43,7 +43,7 @@ import org.apache.qpid.jms.JmsQueue;
  * It is a program because Artemis's client needs another class path.
  */
 final class Migration {
-    private static final int MESSAGES = Integer.parseInt(System.getenv().getOrDefault("FERRYMQ_BRIDGE_MESSAGES", "1500"));
+    private static final int MESSAGES = Integer.parseInt(System.getenv().getOrDefault("FERRYMQ_BRIDGE_MESSAGES", "2000"));
     private static final int KILLS = 5;
     private static final int KINDS = 6;
     private static final int LENGTH_MAX = 100_000;
@@ -145,8 +145,8 @@ final class Migration {
         for (int kill = 1; kill <= KILLS; kill++) {
             Process bridge = command.start();
             try {
-                // A batch has up to 100 messages.
-                long batches = batches(counted) + Math.max(1, MESSAGES / 100 / (KILLS + 2));
+                // A batch has up to 100 messages. Most must be left, because the bridge goes on until the kill.
+                long batches = batches(counted) + Math.max(1, MESSAGES / 100 / (3 * KILLS));
                 while (batches(counted) < batches) {
                     assertTrue(bridge.isAlive(), "the bridge has ended before kill " + kill);
                     Thread.sleep(5);
