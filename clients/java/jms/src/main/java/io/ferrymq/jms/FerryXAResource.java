@@ -24,8 +24,8 @@ final class FerryXAResource implements XAResource {
     private final FerryXASession session;
     private final Branch branch;
     private final Outcomes outcomes;
-    /** It was refused because another branch has its Xid. The rollback that follows must not reach that one. */
-    private volatile BranchId duplicate;
+    /** Its prepare has rolled it back. A rollback that follows needs no queue manager, and must not reach another branch with its Xid. */
+    private volatile BranchId refused;
     private volatile int timeoutSeconds;
     /** Its entry in {@link #HOSTS}, or blank. */
     private volatile String hosted = "";
@@ -52,6 +52,9 @@ final class FerryXAResource implements XAResource {
         if (branch.start(id, host == null ? flags : TMNOFLAGS, timeout) && session.getTransactionContext().isInDoubt()) {
             // An earlier reconnect has left a transaction that cannot commit.
             session.discard();
+        }
+        if (id.equals(refused)) {
+            refused = null;
         }
         if (host != null) {
             try {
@@ -127,11 +130,18 @@ final class FerryXAResource implements XAResource {
     @Override
     public int prepare(Xid xid) throws XAException {
         BranchId id = BranchId.of(xid);
-        int vote = hostOf(id).prepareOwn(id);
-        if (vote == XA_OK) {
-            branch.notePrepared(id);
+        try {
+            int vote = hostOf(id).prepareOwn(id);
+            if (vote == XA_OK) {
+                branch.notePrepared(id);
+            }
+            return vote;
+        } catch (XAException refusal) {
+            if (refusal.errorCode == XAException.XAER_DUPID || refusal.errorCode >= XAException.XA_RBBASE) {
+                refused = id;
+            }
+            throw refusal;
         }
-        return vote;
     }
 
     private int prepareOwn(BranchId id) throws XAException {
@@ -153,7 +163,6 @@ final class FerryXAResource implements XAResource {
 
     private XAException refusedPrepare(BranchId id, JMSException failure) {
         if (Reason.XID_IN_USE.equals(failure.getErrorCode())) {
-            duplicate = id;
             return error(XAException.XAER_DUPID, failure.getMessage(), failure);
         }
         if (!Reason.CONNECTION_BROKEN.equals(failure.getErrorCode())) {
@@ -222,8 +231,8 @@ final class FerryXAResource implements XAResource {
         }
         if (!equals(host)) {
             host.rollback(id);
-        } else if (id.equals(duplicate)) {
-            duplicate = null;
+        } else if (id.equals(refused)) {
+            refused = null;
         } else if (!isOwn) {
             // Its messages may return to the same consumer, which must have finished with them.
             session.awaitEmptyCommit();

@@ -441,4 +441,16 @@ class Branches {
         }
         holds("third", "");
     }
+
+    /** Atomikos sends this rollback. If it fails, the transaction stays in doubt and holds up the shutdown. */
+    @Test
+    void regressionTheRollbackAfterARefusedPrepareNeedsNoQueueManager() throws Exception {
+        transfer(session, xid, "interrupted");
+        relay.leadTo(null);
+        relay.cutAndAwaitAttempt();
+        fails(XAException.XA_RBCOMMFAIL, () -> resource.prepare(xid));
+        resource.rollback(xid);
+        relay.leadTo(Site.listener(1, "mq"));
+        assertEquals("interrupted", Site.text(Site.take(in)));
+    }
 }
