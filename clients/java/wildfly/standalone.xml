@@ -20,7 +20,7 @@
             <connection-definition class-name="org.jboss.resource.adapter.jms.JmsManagedConnectionFactory" jndi-name="java:/jms/FerryMQ" pool-name="FerryMQ">
               <config-property name="JndiParameters">java.naming.factory.initial=io.ferrymq.jms.FerryInitialContextFactory</config-property>
               <config-property name="ConnectionFactory">XAConnectionFactory</config-property>
-              <!-- Without this the adapter does not enlist a JMSContext, whose sends would then commit outside the transaction. -->
+              <!-- Without this the adapter does not enlist a JMSContext, and the library refuses its work. -->
               <config-property name="SessionDefaultType">jakarta.jms.JMSContext</config-property>
               <security>
                 <application/>

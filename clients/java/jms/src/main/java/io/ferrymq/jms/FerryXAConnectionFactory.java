@@ -15,6 +15,9 @@ import org.apache.qpid.jms.meta.JmsConnectionInfo;
 public class FerryXAConnectionFactory extends FerryConnectionFactory implements XAQueueConnectionFactory, XATopicConnectionFactory {
     private static final long serialVersionUID = 1L;
 
+    /** Whether WildFly's generic adapter has taken a connection. It then enlists only that, and not the context that it takes next. */
+    private transient volatile boolean hasServedAdapter;
+
     /** Uses the table and the queue manager that the environment names, unless they are set. */
     public FerryXAConnectionFactory() {
         super();
@@ -28,6 +31,9 @@ public class FerryXAConnectionFactory extends FerryConnectionFactory implements 
     @Override
     public XAConnection createXAConnection(String user, String password) throws JMSException {
         JmsConnectionInfo info = configureConnectionInfo(user, password);
+        if (isCalledByAdapter()) {
+            hasServedAdapter = true;
+        }
         FerryXAConnection connection = new FerryXAConnection(xaSettings(info), info);
         connection.open(getExceptionListener());
         return connection;
@@ -37,12 +43,16 @@ public class FerryXAConnectionFactory extends FerryConnectionFactory implements 
     public XAJMSContext createXAContext(String user, String password) {
         try {
             JmsConnectionInfo info = configureConnectionInfo(user, password);
-            FerryXAContext.Owner connection = new FerryXAContext.Owner(xaSettings(info), info);
+            FerryXAContext.Owner connection = new FerryXAContext.Owner(xaSettings(info), info, !(hasServedAdapter && isCalledByAdapter()));
             connection.open(getExceptionListener());
             return new FerryXAContext(connection);
         } catch (JMSException failure) {
             throw JmsExceptionSupport.createRuntimeException(failure);
         }
+    }
+
+    private static boolean isCalledByAdapter() {
+        return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame -> "org.jboss.resource.adapter.jms.JmsManagedConnection".equals(frame.getClassName())));
     }
 
     private Settings xaSettings(JmsConnectionInfo info) throws JMSException {

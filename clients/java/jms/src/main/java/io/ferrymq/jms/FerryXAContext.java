@@ -15,14 +15,20 @@ final class FerryXAContext extends JmsContext implements XAJMSContext {
 
     /** A connection with one XA session, which is what the context gets when it asks for a session. */
     static final class Owner extends FerryXAConnection {
+        private final boolean canBeEnlisted;
         private FerryXASession session;
 
-        Owner(Settings settings, JmsConnectionInfo info) throws JMSException {
+        Owner(Settings settings, JmsConnectionInfo info, boolean canBeEnlisted) throws JMSException {
             super(settings, info);
+            this.canBeEnlisted = canBeEnlisted;
         }
 
         @Override
         public synchronized FerryXASession createSession(int mode) throws JMSException {
+            if (!canBeEnlisted) {
+                throw new jakarta.jms.IllegalStateException("WildFly's generic adapter does not enlist this JMSContext, so its work would commit outside the transaction; "
+                        + "set SessionDefaultType to jakarta.jms.JMSContext in the connection definition");
+            }
             if (session == null) {
                 session = createXASession();
             }

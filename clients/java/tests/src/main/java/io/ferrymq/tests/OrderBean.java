@@ -8,6 +8,7 @@ import jakarta.ejb.MessageDriven;
 import jakarta.ejb.MessageDrivenContext;
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
+import jakarta.jms.IllegalStateRuntimeException;
 import jakarta.jms.JMSContext;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
@@ -31,6 +32,9 @@ public class OrderBean implements MessageListener {
     @Resource(lookup = "java:/jms/FerryMQ")
     private ConnectionFactory factory;
 
+    @Resource(lookup = "java:/jms/Untyped")
+    private ConnectionFactory untyped;
+
     @Resource(lookup = "java:/TransactionManager")
     private TransactionManager transactions;
 
@@ -48,6 +52,7 @@ public class OrderBean implements MessageListener {
             }
             if (receipt.startsWith("good")) {
                 sendOutsideTransaction();
+                sendThroughUntypedPool();
             } else if (receipt.startsWith("poison")) {
                 RuntimeException failure = new IllegalArgumentException("unknown article");
                 FailureCause.set(failure);
@@ -70,6 +75,18 @@ public class OrderBean implements MessageListener {
             context.createProducer().send(context.createQueue("BEAN.OUTSIDE"), "simplified");
         } finally {
             transactions.resume(suspended);
+        }
+    }
+
+    /** The classic API reports what has happened to a JMSContext. */
+    private void sendThroughUntypedPool() throws JMSException {
+        try (JMSContext context = untyped.createContext()) {
+            context.createProducer().send(context.createQueue("BEAN.UNTYPED"), "sent outside the transaction");
+        } catch (IllegalStateRuntimeException refusal) {
+            try (Connection connection = untyped.createConnection()) {
+                Session session = connection.createSession();
+                session.createProducer(session.createQueue("BEAN.UNTYPED")).send(session.createTextMessage(refusal.getMessage()));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 package io.ferrymq.tests;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertLinesMatch;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -14,6 +15,8 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.jar.JarOutputStream;
 import java.util.jar.Manifest;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.zip.ZipEntry;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
@@ -30,7 +33,7 @@ class WildFly {
         Queue orders = new JmsQueue("BEAN.ORDERS");
         Queue receipts = new JmsQueue("BEAN.RECEIPTS");
         Site.mqsc("DEFINE QLOCAL(BEAN.ORDERS) REPLACE BOTHRESH(3) BOQNAME(" + backouts + ")");
-        for (String name : List.of("RECEIPTS", "COPIES", "OUTSIDE")) {
+        for (String name : List.of("RECEIPTS", "COPIES", "OUTSIDE", "UNTYPED")) {
             Site.mqsc("DEFINE QLOCAL(BEAN." + name + ") REPLACE");
         }
         Site.put(orders, "good", "flaky", "poison");
@@ -66,6 +69,7 @@ class WildFly {
         assertEquals(List.of(List.of(), List.of()), List.of(Site.drain(orders), Site.drain(receipts)));
         assertEquals(List.of("crash2", "flaky2", "good1"), Site.drain(new JmsQueue("BEAN.COPIES")).stream().sorted().toList());
         assertEquals(List.of("classic", "simplified"), Site.drain(new JmsQueue("BEAN.OUTSIDE")));
+        assertLinesMatch(List.of(".*set SessionDefaultType.*"), Site.drain(new JmsQueue("BEAN.UNTYPED")));
     }
 
     private static int branches() throws XAException {
@@ -78,7 +82,10 @@ class WildFly {
         Path home = Path.of(System.getenv("FERRYMQ_AMQP_CLIENTS"), "wildfly");
         Site.output(new ProcessBuilder("wildfly/module.sh", Site.BUILD.resolve("ferrymq-tests/lib").toString(), base.resolve("modules").toString()));
         Path configuration = Files.createDirectory(base.resolve("configuration"));
-        Files.copy(Path.of("wildfly/standalone.xml"), configuration.resolve("standalone.xml"));
+        // The second pool has the adapter's default type of session, as the example of 0.3.0 had.
+        Files.writeString(configuration.resolve("standalone.xml"), Pattern.compile("(?s)<connection-definition .*</connection-definition>")
+                .matcher(Files.readString(Path.of("wildfly/standalone.xml")))
+                .replaceFirst(pool -> Matcher.quoteReplacement(pool.group() + pool.group().replace("FerryMQ\"", "Untyped\"").replaceFirst(".*SessionDefaultType.*", ""))));
         Path archive = Files.createDirectory(base.resolve("deployments")).resolve("orders.jar");
         Manifest manifest = new Manifest();
         manifest.getMainAttributes().putValue("Manifest-Version", "1.0");
