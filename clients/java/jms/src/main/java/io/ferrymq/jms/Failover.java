@@ -9,11 +9,13 @@ import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
+import org.apache.qpid.jms.meta.JmsConsumerId;
 import org.apache.qpid.jms.meta.JmsResource;
 import org.apache.qpid.jms.provider.AsyncResult;
 import org.apache.qpid.jms.provider.Provider;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.ProviderFutureFactory;
+import org.apache.qpid.jms.provider.amqp.AmqpConsumer;
 import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
 import org.apache.qpid.jms.provider.exceptions.ProviderSendTimedOutException;
 import org.apache.qpid.jms.provider.failover.FailoverProvider;
@@ -56,6 +58,26 @@ final class Failover extends FailoverProvider {
     public void stop(JmsResource resource, AsyncResult request) throws ProviderException {
         checkClosed();
         new FlowChange(resource, false, request).run();
+    }
+
+    /** A receive ends at its timeout, also without a connection. A browser waits, because its enumeration would seem complete. */
+    @Override
+    public void pull(JmsConsumerId consumer, long timeout, AsyncResult request) throws ProviderException {
+        checkClosed();
+        boolean browses = consumer.getProviderHint() instanceof AmqpConsumer link && link.getResourceInfo().isBrowser();
+        Deadline deadline = new Deadline(timeout);
+        new FailoverRequest(request) {
+            @Override
+            public void doTask(Provider provider) throws ProviderException {
+                provider.pull(consumer, timeout < 0 ? timeout : deadline.leftMillis(), this);
+            }
+
+            /** Qpid JMS asks again after each failed attempt to reconnect. */
+            @Override
+            public boolean succeedsWhenOffline() {
+                return !browses && deadline.hasPassed();
+            }
+        }.run();
     }
 
     /** The first time that a send was written to a queue manager, which may have stored it. */
@@ -124,7 +146,10 @@ final class Failover extends FailoverProvider {
         }
     }
 
-    /** A rollback stops and starts its consumers. Under XA that must not wait for a reconnect, while the other resources hold their locks. */
+    /**
+     * A rollback stops and starts its consumers. Under XA that must not wait for a reconnect, while the other resources hold their locks.
+     * Nor must the start that follows a receive's timeout.
+     */
     private final class FlowChange extends FailoverRequest {
         private final JmsResource resource;
         private final boolean starts;
@@ -147,7 +172,7 @@ final class Failover extends FailoverProvider {
         /** A reconnect starts every consumer. */
         @Override
         public boolean succeedsWhenOffline() {
-            return isXa;
+            return isXa || starts;
         }
     }
 }

@@ -17,6 +17,7 @@ import jakarta.jms.Session;
 import jakarta.jms.TransactionRolledBackException;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
+import java.util.Enumeration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
@@ -24,6 +25,7 @@ import java.util.concurrent.Future;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.JmsQueue;
+import org.apache.qpid.jms.policy.JmsDefaultPrefetchPolicy;
 import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 
@@ -184,6 +186,50 @@ class Commits {
             assertEquals("stored", repeatAt(1, relay, factory, queue, true));
             assertEquals("9002", repeatAt(2, relay, factory, queue, true));
             assertEquals("9002", repeatAt(1, relay, factory, queue, false));
+        }
+    }
+
+    @Test
+    void regressionAReceiveKeepsItsTimeoutDuringAnOutage() throws Exception {
+        Queue queue = Site.queue("");
+        for (int prefetch : List.of(0, 10)) {
+            try (Relay relay = new Relay(); Connection connection = withPrefetch(relay.factory(), prefetch).createConnection()) {
+                Session session = connection.createSession(Session.SESSION_TRANSACTED);
+                MessageConsumer consumer = session.createConsumer(queue);
+                connection.start();
+                relay.leadTo(null);
+                relay.cutAndAwaitAttempt();
+                Site.put(queue, "late");
+                Assertions.assertNull(consumer.receive(100));
+                Assertions.assertNull(consumer.receiveNoWait());
+                session.commit();
+                relay.leadTo(Site.listener(1, "mq"));
+                assertEquals("late", Site.text(consumer.receive(Site.PATIENCE)));
+                session.commit();
+            }
+        }
+        assertEquals(List.of(), Site.drain(queue));
+    }
+
+    private static FerryConnectionFactory withPrefetch(FerryConnectionFactory factory, int messages) {
+        ((JmsDefaultPrefetchPolicy) factory.getPrefetchPolicy()).setAll(messages);
+        return factory;
+    }
+
+    @Test
+    void aBrowserDoesNotEndAtAnOutage() throws Exception {
+        Queue queue = Site.queue("");
+        Site.put(queue, "waiting");
+        try (Relay relay = new Relay(); Connection connection = withPrefetch(relay.factory(), 0).createConnection()) {
+            connection.start();
+            Enumeration<?> messages = connection.createSession().createBrowser(queue).getEnumeration();
+            relay.leadTo(null);
+            relay.cutAndAwaitAttempt();
+            Future<Boolean> hasMessage = Site.inBackground(messages::hasMoreElements);
+            relay.cutAndAwaitAttempt();
+            relay.cutAndAwaitAttempt();
+            relay.leadTo(Site.listener(1, "mq"));
+            assertTrue(hasMessage.get());
         }
     }
 

@@ -9,7 +9,9 @@ import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.Queue;
 import java.util.List;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -92,9 +94,11 @@ class SpringBoot {
             relay.leadTo(null);
             relay.cut();
             Site.await("the outage", () -> health(context).startsWith("DOWN"));
-            // Spring's listeners ask the queue manager once their receive has timed out.
-            Site.await("a listener that waits for the reconnect", () -> Thread.getAllStackTraces().values().stream().flatMap(Stream::of).anyMatch(frame -> "pull".equals(frame.getMethodName())));
+            JmsTemplate template = context.getBean(JmsTemplate.class);
+            Future<Object> sending = Site.inBackground(Executors.callable(() -> template.convertAndSend(payments, "8")));
+            Site.await("a call that waits for the reconnect", () -> Thread.getAllStackTraces().values().stream().flatMap(Stream::of).anyMatch(frame -> "convertAndSend".equals(frame.getMethodName())));
             Site.inBackground(Executors.callable(context::close)).get(Site.PATIENCE, TimeUnit.MILLISECONDS);
+            assertThrows(ExecutionException.class, () -> sending.get(Site.PATIENCE, TimeUnit.MILLISECONDS));
             assertFalse(context.isActive());
         }
     }
