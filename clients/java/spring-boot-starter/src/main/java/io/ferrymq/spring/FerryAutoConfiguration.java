@@ -6,6 +6,7 @@ import io.ferrymq.jms.ccdt.Ccdt;
 import jakarta.jms.ConnectionFactory;
 import java.io.IOException;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.springframework.beans.BeanWrapper;
@@ -115,6 +116,10 @@ public class FerryAutoConfiguration {
             factory.setExtension(JmsConnectionExtensions.SSL_CONTEXT.toString(), (connection, uri) -> bundles.getBundle(name).createSslContext());
         });
         binder.bind("ferrymq", Bindable.ofInstance(factory), strict);
+        // Spring binds this variable of admin.env, which no client applies to a table.
+        if (factory.getConnName() == null && Objects.equals(factory.getChannel(), System.getenv("FERRYMQ_CHANNEL"))) {
+            factory.setChannel(null);
+        }
         // A single letter before the colon is a drive.
         if (factory.getCcdt() != null && factory.getCcdt().matches("(?i)(?!file:|https?:)[a-z][\\w+.-]+:.*")) {
             factory.loadCcdtFrom(new ResourceTable(context.getResource(factory.getCcdt())));

@@ -118,7 +118,10 @@ class Starter {
     void aListenersExceptionIsTheCauseOfItsDeadLetter() throws Exception {
         Site.ferrymq("mqsc", "QM2", "-e", "DEFINE QLOCAL(FAILED) REPLACE", "-e", "DEFINE QLOCAL(SHOP) REPLACE BOTHRESH(2) BOQNAME(FAILED)");
         Path table = Site.table(Site.entry(Site.listener(2, "mq"), "CN=QM2"));
-        Site.output(Site.java(Shop.class.getName(), "--ferrymq.ccdt=" + table, "--ferrymq.queue-manager=*QM1", "--ferrymq.prefetch-policy.all=10", "--orders=SHOP", "--backouts=FAILED"));
+        ProcessBuilder java = Site.java(Shop.class.getName(), "--ferrymq.ccdt=" + table, "--ferrymq.queue-manager=*QM1", "--ferrymq.prefetch-policy.all=10", "--orders=SHOP", "--backouts=FAILED");
+        // As in a shell that has sourced admin.env. The table's channel applies.
+        java.command().addAll(java.command().indexOf("java"), List.of("env", "FERRYMQ_CHANNEL=ADMIN.SVRCONN"));
+        Site.output(java);
     }
 
     /** The table in SITE is on it too. */
