@@ -12,7 +12,14 @@ pub(crate) fn is_id(name: &str) -> bool {
 
 /// Whether two spellings stand for the same bytes.
 pub(crate) fn same_id(a: &str, b: &str) -> bool {
-    a == b || id_key(a) == id_key(b)
+    let are_two_numbers = || a.len() != b.len() && is_unpadded(a) && is_unpadded(b);
+    a == b || (id_key(a) == id_key(b) && !are_two_numbers())
+}
+
+/// Whether it is `ID:` and fewer than 48 digits. Applications number their requests like that, so `ID:10` must not be `ID:1000`.
+fn is_unpadded(text: &str) -> bool {
+    text.strip_prefix("ID:")
+        .is_some_and(|digits| digits.len() < 48 && digits.bytes().all(|it| it.is_ascii_hexdigit()))
 }
 
 /// The id's native form, except that more than 48 digits behind `ID:` are hashed as bytes, not as text.

@@ -124,6 +124,18 @@ fn regression_every_spelling_of_an_id_selects_the_same_messages() {
 }
 
 #[test]
+fn regression_numbered_ids_that_differ_in_trailing_zeros_are_different() {
+    check(
+        &[("jms.Cid", PropertyValue::String("ID:1000".to_owned()))],
+        &[
+            "JMSCorrelationID = 'ID:1000' AND JMSCorrelationID <> 'ID:10'",
+            "JMSCorrelationID NOT IN ('ID:10', 'ID:100', 'ID:100000')",
+            &format!("JMSCorrelationID = 'ID:{:0<48}'", "1000"),
+        ],
+    );
+}
+
+#[test]
 fn a_forged_remainder_is_not_searched_beyond_its_bytes() {
     let nulls = b"\x00\x53\x74\xf0\x00\x00\x00\x05\xff\xff\xff\xff\x40";
     let forged = PropertyValue::Bytes(nulls[..].into());
