@@ -55,7 +55,7 @@ final class Outcomes {
     boolean resolve(Commit commit) throws CommitInDoubtException {
         String answer;
         try {
-            answer = ask(commit.origin(), Set.of(), () -> "resolve " + commit.origin().id() + " " + commit.unitOfWork() + " "
+            answer = ask(commit.origin(), Set.of(), false, () -> "resolve " + commit.origin().id() + " " + commit.unitOfWork() + " "
                     + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - commit.sentAtNanos()));
         } catch (JMSException failure) {
             throw new CommitInDoubtException(this, commit, failure.getMessage(), failure);
@@ -71,7 +71,7 @@ final class Outcomes {
     void endBranch(String verb, BranchId xid) throws JMSException {
         AtomicInteger attempts = new AtomicInteger();
         try {
-            ask(connector.current().origin(), Set.of(Reason.XID_UNKNOWN, Reason.XID_IN_USE, Reason.HEURISTIC_COMMIT, Reason.HEURISTIC_BACKOUT), () -> {
+            ask(connector.current().origin(), Set.of(Reason.XID_UNKNOWN, Reason.XID_IN_USE, Reason.HEURISTIC_COMMIT, Reason.HEURISTIC_BACKOUT), false, () -> {
                 attempts.incrementAndGet();
                 return verb + " " + xid;
             });
@@ -86,7 +86,7 @@ final class Outcomes {
     List<BranchId> branches() throws JMSException {
         List<BranchId> all = new ArrayList<>();
         while (true) {
-            String page = ask(connector.current().origin(), Set.of(), () -> all.isEmpty() ? "recover" : "recover " + all.get(all.size() - 1));
+            String page = ask(connector.current().origin(), Set.of(), true, () -> all.isEmpty() ? "recover" : "recover " + all.get(all.size() - 1));
             if (page.isEmpty()) {
                 return all;
             }
@@ -94,8 +94,12 @@ final class Outcomes {
         }
     }
 
-    /** Repeats a request until it is answered or refused with one of the {@code verdicts}, or the time is up. */
-    private String ask(Origin origin, Set<String> verdicts, Supplier<String> request) throws JMSException {
+    /**
+     * Repeats a request until it is answered or refused with one of the {@code verdicts}, or the time is up.
+     *
+     * @param endsAtStop whether it is not worth holding up the application's stop
+     */
+    private String ask(Origin origin, Set<String> verdicts, boolean endsAtStop, Supplier<String> request) throws JMSException {
         Deadline deadline = deadline();
         while (true) {
             try {
@@ -110,7 +114,8 @@ final class Outcomes {
                     separate.close();
                 }
             } catch (JMSException failure) {
-                if (verdicts.contains(String.valueOf(failure.getErrorCode())) || failure instanceof JMSSecurityException || !deadline.pause()) {
+                if (verdicts.contains(String.valueOf(failure.getErrorCode())) || failure instanceof JMSSecurityException
+                        || endsAtStop && settings.stopped().isDone() || !deadline.pause()) {
                     throw failure;
                 }
             }

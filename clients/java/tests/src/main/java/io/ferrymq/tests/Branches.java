@@ -240,6 +240,20 @@ class Branches {
     }
 
     @Test
+    void regressionARecoveryScanDoesNotHoldUpTheStop() throws Exception {
+        FerryXAConnectionFactory factory = relay.factory();
+        factory.setInDoubtTimeout(-1);
+        try (XAJMSContext context = factory.createXAContext()) {
+            XAResource own = context.getXAResource();
+            relay.leadTo(null);
+            relay.cutAndAwaitAttempt();
+            factory.stopReconnecting();
+            fails(XAException.XAER_RMFAIL, () -> own.recover(XAResource.TMSTARTRSCAN));
+            relay.leadTo(Site.listener(1, "mq"));
+        }
+    }
+
+    @Test
     void regressionABranchWithAConsumerEndsDuringAnOutage() throws Exception {
         Site.put(in, "a", "b");
         MessageConsumer consumer = session.createConsumer(in);
