@@ -14,6 +14,7 @@ import org.springframework.beans.PropertyAccessorFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -45,15 +46,16 @@ public class FerryAutoConfiguration {
 
     /**
      * Listeners are transacted unless the application says otherwise. Beside a JTA transaction manager, Spring Boot would have them
-     * acknowledge on receipt, which loses a failed message unless the connection factory enlists its sessions.
+     * acknowledge on receipt, which loses a failed message unless the connection factory enlists its sessions. With one that does, Spring
+     * would also commit each session itself, which a pool refuses.
      */
     @Bean
-    static BeanPostProcessor ferryTransactedListeners() {
+    static BeanPostProcessor ferryTransactedListeners(ConfigurableListableBeanFactory beans) {
         List<String> types = List.of(BOOT_3 + "JmsProperties", BOOT_4 + "JmsProperties");
         return new BeanPostProcessor() {
             @Override
             public Object postProcessAfterInitialization(Object bean, String name) {
-                if (types.contains(bean.getClass().getName())) {
+                if (types.contains(bean.getClass().getName()) && !enlists(beans)) {
                     BeanWrapper properties = PropertyAccessorFactory.forBeanPropertyAccess(bean);
                     if (properties.getPropertyValue("listener.session.transacted") == null) {
                         properties.setPropertyValue("listener.session.transacted", true);
@@ -62,6 +64,13 @@ public class FerryAutoConfiguration {
                 return bean;
             }
         };
+    }
+
+    /** Whether {@link #jmsConnectionFactory} is in use, with XA. */
+    private static boolean enlists(ConfigurableListableBeanFactory beans) {
+        String name = "jmsConnectionFactory";
+        return beans.getBeanNamesForType(XAConnectionFactoryWrapper.class).length > 0 && beans.containsBeanDefinition(name)
+                && FerryAutoConfiguration.class.getName().equals(beans.getBeanDefinition(name).getFactoryBeanName());
     }
 
     /** Every listener passes the registry, whichever factory makes its container. */

@@ -1,10 +1,12 @@
 package io.ferrymq.tests;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.atomikos.icatch.jta.UserTransactionManager;
 import com.atomikos.jms.AtomikosConnectionFactoryBean;
+import io.ferrymq.bridge.Narayana;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Queue;
@@ -17,6 +19,7 @@ import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.messaginghub.pooled.jms.JmsPoolXAConnectionFactory;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -25,6 +28,7 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.core.JmsTemplate;
+import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.transaction.jta.JtaTransactionManager;
 
 /** Spring Boot applications with the starter. */
@@ -83,6 +87,52 @@ class Starter {
         }
     }
 
+    /** Narayana with a pool, as its own starter sets them up. */
+    @EnableAutoConfiguration
+    static class Pooling {
+        @Bean
+        static JtaTransactionManager transactionManager() throws Exception {
+            return new JtaTransactionManager(Narayana.start("pools", Site.DIRECTORY.resolve("pools-log"), List.of()));
+        }
+
+        @Bean
+        static XAConnectionFactoryWrapper wrapper(JtaTransactionManager transactions) {
+            return factory -> {
+                JmsPoolXAConnectionFactory pool = new JmsPoolXAConnectionFactory();
+                pool.setConnectionFactory(factory);
+                pool.setTransactionManager(transactions.getTransactionManager());
+                return pool;
+            };
+        }
+
+        @JmsListener(destination = "${orders}")
+        @SendTo("${receipts}")
+        String onOrder(String order) {
+            return order;
+        }
+    }
+
+    private static String[] arguments(Queue orders, Queue receipts) {
+        return new String[] {"--ferrymq.ccdt=" + Site.CCDT, "--ferrymq.queue-manager=QM1", "--ferrymq.ca=" + Site.certificate("ca.crt"),
+            "--ferrymq.cert=" + Site.certificate("app.crt"), "--ferrymq.key=" + Site.certificate("app.key"), "--orders=" + orders, "--receipts=" + receipts};
+    }
+
+    @Test
+    void regressionSpringDoesNotCommitASessionThatAPoolHasEnlisted() throws Exception {
+        Queue orders = Site.queue("");
+        Queue receipts = Site.queue("");
+        Site.put(orders, "order 9");
+        String log = Site.logOf(() -> {
+            try (ConfigurableApplicationContext context = SpringApplication.run(Pooling.class, arguments(orders, receipts))) {
+                assertEquals("order 9", Site.text(Site.take(receipts)));
+                context.stop();
+                context.getBean(JmsPoolXAConnectionFactory.class).stop();
+            }
+        });
+        assertFalse(log.contains("Local JMS transaction failed to commit"), log);
+        assertEquals(List.of(), Site.drain(orders));
+    }
+
     /** Returns the orders that were forwarded although their listener failed. */
     private static List<String> failBesideJta(Class<?>... sources) throws Exception {
         System.setProperty("com.atomikos.icatch.log_base_dir", Site.DIRECTORY.resolve("starter-log").toString());
@@ -91,9 +141,7 @@ class Starter {
         Queue backouts = Site.queue("");
         Queue orders = Site.queue("BOTHRESH(3) BOQNAME(" + backouts.getQueueName() + ")");
         Forwarder.CALLS.set(0);
-        String[] arguments = {"--ferrymq.ccdt=" + Site.CCDT, "--ferrymq.queue-manager=QM1", "--ferrymq.ca=" + Site.certificate("ca.crt"),
-            "--ferrymq.cert=" + Site.certificate("app.crt"), "--ferrymq.key=" + Site.certificate("app.key"), "--orders=" + orders.getQueueName()};
-        try (ConfigurableApplicationContext context = SpringApplication.run(sources, arguments)) {
+        try (ConfigurableApplicationContext context = SpringApplication.run(sources, arguments(orders, null))) {
             assertTrue(context.isRunning());
             Site.put(orders, "order 8");
             Message dead = Site.take(backouts);
