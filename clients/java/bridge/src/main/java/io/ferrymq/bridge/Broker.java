@@ -26,8 +26,8 @@ final class Broker {
         return factory.createXAConnection();
     }
 
-    /** The messages that a browser sees. */
-    long count(String queue) throws JMSException {
+    /** The messages that a browser sees, or -1 if the queue cannot be browsed now. */
+    long count(String queue) {
         try (XAConnection connection = connect()) {
             Session session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
             connection.start();
@@ -36,6 +36,9 @@ final class Broker {
                 count++;
             }
             return count;
+        } catch (JMSException failure) {
+            LOG.warn("cannot count the messages of {}: {}", queue, failure.toString());
+            return -1;
         }
     }
 

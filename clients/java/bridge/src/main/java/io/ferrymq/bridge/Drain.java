@@ -1,6 +1,5 @@
 package io.ferrymq.bridge;
 
-import jakarta.jms.JMSException;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -39,7 +38,9 @@ record Drain(List<Mover> movers, List<Callable<XAResource>> resources, String na
                 for (Future<Boolean> hasReceived : threads.invokeAll(movers.stream().<Callable<Boolean>>map(mover -> mover::run).toList())) {
                     isEmpty &= !hasReceived.get();
                 }
-                isEmpty &= movers.stream().allMatch(mover -> mover.failedAt() + timeout.plus(PAUSE).toMillis() < start) && seesNoMessage();
+                // A busy broker may deliver nothing for a while, so a browser must agree.
+                isEmpty = isEmpty && movers.stream().allMatch(mover -> mover.failedAt() + timeout.plus(PAUSE).toMillis() < start
+                        && mover.route().source().count(mover.route().from()) == 0);
             }
         }
         boolean isComplete = true;
@@ -47,16 +48,6 @@ record Drain(List<Mover> movers, List<Callable<XAResource>> resources, String na
             isComplete &= report(mover.route());
         }
         return isComplete ? 0 : INCOMPLETE;
-    }
-
-    /** A busy broker may deliver nothing for a while. */
-    private boolean seesNoMessage() throws JMSException {
-        for (Mover mover : movers) {
-            if (mover.route().source().count(mover.route().from()) > 0) {
-                return false;
-            }
-        }
-        return true;
     }
 
     private boolean hasBranches() {
@@ -74,7 +65,7 @@ record Drain(List<Mover> movers, List<Callable<XAResource>> resources, String na
         }
     }
 
-    private static boolean report(Mover.Route route) throws IOException, JMSException {
+    private static boolean report(Mover.Route route) throws IOException {
         Ledger.Counts counts = route.ledger().total();
         long left = route.source().count(route.from());
         System.out.printf("%s: %d taken, %d set aside on %s, %d left. %s: %d stored, %d on the queue%n",

@@ -136,6 +136,7 @@ class Bridging {
         Path configuration = Files.writeString(Site.DIRECTORY.resolve("artemis.xml"), reference.replaceFirst("tcp://.*AMQP", url + "?protocols=CORE"));
         String server = Site.BUILD.resolve("ferrymq-tests/classes") + ":" + System.getenv("FERRYMQ_AMQP_CLIENTS") + "/artemis/lib/*";
         assertTrue(restart(Site.java("-cp", server, ArtemisServer.class.getName(), configuration.toUri().toString())).inputReader().lines().anyMatch("ready"::equals));
+        Site.harness("expect", "AMQ8077W");
         // The benchmark has Artemis's client, with a Netty that suits both.
         String client = System.getProperty("java.class.path").replaceFirst(":", ":" + Site.BUILD.resolve("ferrymq-benchmark/lib") + "/*:");
         migrate("ARTEMIS", client, "jndi.java.naming.factory.initial=org.apache.activemq.artemis.jndi.ActiveMQInitialContextFactory\njndi.java.naming.provider.url=" + url);

@@ -73,6 +73,8 @@ final class Migration {
         Migration migration = new Migration(arguments[0]);
         Site.mqsc("DEFINE QLOCAL(" + migration.target + ") MAXDEPTH(999999999) MAXMSGL(" + LENGTH_MAX + ")");
         migration.load();
+        // Without BROWSE, the bridge cannot count the target's messages.
+        Site.mqsc("SET AUTHREC PROFILE(" + migration.target + ") OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(PUT,GET,INQ" + (migration.isClassic ? ",BROWSE)" : ")"));
         migration.drain();
         migration.checkArrivals();
         migration.checkSetAside();
@@ -157,7 +159,7 @@ final class Migration {
             }
         }
         Process bridge = command.start();
-        assertEquals(List.of("mixed: %d taken, 2 set aside on BRIDGE.BACKOUT, 0 left. %s: %d stored, %3$d on the queue".formatted(MESSAGES + 2, target, MESSAGES)),
+        assertEquals(List.of("mixed: %d taken, 2 set aside on BRIDGE.BACKOUT, 0 left. %s: %d stored, %d on the queue".formatted(MESSAGES + 2, target, MESSAGES, isClassic ? MESSAGES : -1)),
                 bridge.inputReader().lines().toList());
         assertEquals(3, bridge.waitFor());
     }
