@@ -17,6 +17,16 @@ class Ids {
     private static final String DIGITS = "616263313233";
 
     @Test
+    void regressionANumberedIdDoesNotSelectItsMultiples() throws Exception {
+        Queue queue = Site.queue("");
+        try (JMSContext context = Site.factory().createContext()) {
+            List.of("ID:1000", "ID:10").forEach(id -> context.createProducer().setJMSCorrelationID(id).send(queue, id));
+            assertEquals("ID:10", context.createConsumer(queue, "JMSCorrelationID='ID:10'").receiveBody(String.class, Site.PATIENCE));
+        }
+        assertEquals(List.of("ID:1000"), Site.drain(queue));
+    }
+
+    @Test
     void regressionEverySpellingOfACorrelationIdSelectsTheSameMessages() throws Exception {
         Queue queue = Site.queue("");
         try (JMSContext context = Site.factory().createContext()) {
