@@ -56,4 +56,6 @@ def test_every_call_of_the_server_has_a_generator():
     grpc |= {"BackOut", "OpenTopic", "Upload"}
     # A listener makes these for itself. They name no object.
     internal = {"Lane", "Invalid"}
+    # Only the Java library sends this, for XA at one named queue manager. Its suite tests it.
+    internal |= {"Merge"}
     assert set(re.findall(r"\n    (\w+)", variants)) <= grpc | jms_steps.CALLS | internal
