@@ -135,6 +135,9 @@ pub struct Connection {
 /// Boxed, so that TLS and HTTP/2 are compiled here and not again in each crate that connects.
 type Opening<'a> = BoxFuture<'a, Result<Connection, ConnectError>>;
 
+/// The start of the error for a connection without TLS to a port with it.
+pub const SPEAKS_TLS: &str = "this port speaks TLS";
+
 /// The first error of the socket.
 type Failure = Arc<Mutex<Option<io::Error>>>;
 
@@ -159,8 +162,8 @@ impl Connection {
             };
             if opened.is_err() && tls.is_none() && speaks_tls(address).await {
                 let text =
-                    "this port speaks TLS: use https://, or a cipherSpecification in the CCDT";
-                return Err(protocol_error(&target.to_string(), text));
+                    format!("{SPEAKS_TLS}: use https://, or a cipherSpecification in the CCDT");
+                return Err(protocol_error(&target.to_string(), &text));
             }
             opened
         };

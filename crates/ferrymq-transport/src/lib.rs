@@ -21,7 +21,7 @@ mod socket_owner;
 
 pub use activity::Activity;
 pub use condition::Condition;
-pub use connect::{Connection, ServerInfo, Target, TargetError, connect, open_relay};
+pub use connect::{Connection, SPEAKS_TLS, ServerInfo, Target, TargetError, connect, open_relay};
 pub use error::{ConnectError, ListenError, TlsFault};
 pub use limits::*;
 pub use listener::{

@@ -77,6 +77,7 @@ impl SenderMca {
         self.asks
             .retain(|_, (conversation, _)| *conversation >= oldest);
         self.address_errors.clear();
+        self.refusal = None;
         self.phase = Phase::Opening;
         self.report(Event::Starting, effects);
         self.set_state(ChannelState::Starting, effects);
@@ -122,6 +123,9 @@ impl SenderMca {
             None => {
                 let text = self.address_errors.join("; ");
                 self.report(Event::HostNotAvailable(text), effects);
+                if let Some(refusal) = self.refusal.take() {
+                    self.last_error = refusal;
+                }
                 self.fail(now, None, effects);
             }
         }
@@ -141,6 +145,18 @@ impl SenderMca {
         self.cancel_timer(SenderTimer::Establish, effects);
         self.agreed = None;
         self.connect(now, index.saturating_add(1), effects);
+    }
+
+    /// As [`Self::address_failed`], after the report of why the host refused. That stays the last error, unless another address works.
+    pub(super) fn address_refused(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        text: &str,
+        effects: &mut Effects,
+    ) {
+        self.refusal = Some(self.last_error.clone());
+        self.address_failed(now, index, text, effects);
     }
 
     /// The only queue manager that will do. Whoever else answers is to say so before the numbers are compared: they do not fit,
@@ -245,7 +261,7 @@ impl SenderMca {
         );
         self.send(now, SenderFrame::Close(close), effects);
         effects.push(SenderEffect::Disconnect);
-        self.address_failed(now, index, &text, effects);
+        self.address_refused(now, index, &text, effects);
     }
 
     /// Whether the partner agreed to something that was proposed.
@@ -329,13 +345,8 @@ impl SenderMca {
             (Phase::Binding(index), _) => {
                 effects.push(SenderEffect::Disconnect);
                 let fault = self.fault.clone();
-                let refusal = self.last_error.clone();
-                self.address_failed(now, index, &text, effects);
+                self.address_refused(now, index, &text, effects);
                 self.fault = fault;
-                // The host did answer: show its refusal, not the summary that no address worked.
-                if close.reason == CloseReason::NotAuthorized {
-                    self.last_error = refusal;
-                }
             }
             _ => self.fail(now, None, effects),
         }

@@ -154,6 +154,8 @@ pub struct SenderMca {
     started: Option<Timestamp>,
     last_message: Option<Timestamp>,
     last_error: String,
+    /// Why a host that did answer has refused this try.
+    refusal: Option<String>,
     counters: Counters,
     measures: Measures,
     /// When a heartbeat was sent that is not answered.
@@ -207,6 +209,7 @@ impl SenderMca {
             started: None,
             last_message: None,
             last_error: String::new(),
+            refusal: None,
             counters: Counters::default(),
             measures: Measures::default(),
             heartbeat_sent: None,
@@ -275,8 +278,10 @@ impl SenderMca {
                 if let Phase::Connecting(index) = self.phase {
                     if refused {
                         self.report(Event::NegotiationFailed(text.clone()), effects);
+                        self.address_refused(now, index, &text, effects);
+                    } else {
+                        self.address_failed(now, index, &text, effects);
                     }
-                    self.address_failed(now, index, &text, effects);
                 }
             }
             SenderInput::FrameReceived(frame) => {

@@ -76,8 +76,20 @@ impl Dialer {
     ) -> Result<Connection, DialError> {
         let (tls, Address { host, port }) = (self.client_tls(channel)?, address.clone());
         let (target, connections) = (Target { host, port }, self.host.connections());
-        let connected = connections.connect(target, tls.as_ref(), CONNECT_TIMEOUT);
-        connected.await.map_err(DialError::from_connect)
+        let connected = match &tls {
+            Some(tls) => {
+                connections
+                    .connect(target, Some(tls), CONNECT_TIMEOUT)
+                    .await
+            }
+            None => Connection::open(&target, None, CONNECT_TIMEOUT, None).await,
+        };
+        connected.map_err(|error| match DialError::from_connect(error) {
+            it if it.text.contains(ferrymq_transport::SPEAKS_TLS) => {
+                DialError::refused(format!("{address} speaks TLS, but the channel's SSLCIPH is blank; set it, for example to ANY_TLS13"))
+            }
+            other => other,
+        })
     }
 
     /// Whether a partner's CA is trusted for the channel. Such a partner may claim any name and id.
