@@ -77,6 +77,14 @@ groups:
           summary: "No channel is sending the messages on {{ $labels.queue }} at {{ $labels.qmgr }}: {{ $labels.cause }}{{ with $labels.message_id }} {{ . }}{{ end }}. Run ferrymq cluster health."
           runbook: docs/reference/alerts.md#ferrymqtransmissionheld
 
+      - alert: FerryMQProblem
+        expr: max_over_time(ferrymq_problems{level="critical",kind!~"held|channel|alert|degraded|store"}[90s]) > 0 or ferrymq_problems{kind="lost-copies"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.qmgr }} has the problem {{ $labels.kind }}{{ with $labels.queue }} at {{ . }}{{ end }}{{ with $labels.channel }} at {{ . }}{{ end }}. Run ferrymq cluster health."
+          runbook: docs/reference/alerts.md#ferrymqproblem
+
       # A busy channel nearly always has a batch in doubt.
       - alert: FerryMQChannelInDoubt
         expr: ferrymq_channel_in_doubt == 1 unless increase(ferrymq_channel_batches_total[150s]) > 0

@@ -101,6 +101,18 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ferrymq_problems{qmgr="QM1",kind="paused",level="critical",channel="C"}', values: 1x5}
+      - {series: 'ferrymq_problems{qmgr="QM1",kind="held",level="critical",queue="X"}', values: 1x5}
+      - {series: 'ferrymq_problems{qmgr="QM1",kind="unread",level="warning",queue="Q"}', values: 1x5}
+    alert_rule_test:
+      - alertname: FerryMQProblem
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", kind: paused, level: critical, channel: "C"}
+            exp_annotations: {summary: "QM1 has the problem paused at C. Run ferrymq cluster health.", runbook: "docs/reference/alerts.md#ferrymqproblem"}
+
+  - interval: 1m
+    input_series:
       - {series: 'ferrymq_channel_in_doubt{qmgr="QM1",channel="C"}', values: 1x40}
       - {series: 'ferrymq_channel_batches_total{qmgr="QM1",channel="C"}', values: 0+1x9 10x30}
     alert_rule_test:

@@ -33,12 +33,12 @@ def test_a_live_update_moves_no_other_button_under_the_pointer(
     try:
         page.goto("/console/?qmgr=QM1&more=yes")
         pointed = row(page, "Channel QM1.TO.QM3 is stopped")
-        expect(pointed).to_contain_text("1 message waiting")
+        expect(pointed).to_contain_text("1 unsent message")
         button(pointed, "Start channel").hover()
         place = centre(button(pointed, "Start channel"))
         cluster.mqsc("QM1", "STOP CHANNEL(QM1.TO.QM2)")
         remote("QM1", near).put("first", "second")
-        expect(row(page, "Channel QM1.TO.QM2 is stopped")).to_contain_text("2 messages waiting")
+        expect(row(page, "Channel QM1.TO.QM2 is stopped")).to_contain_text("2 unsent messages")
         assert centre(button(pointed, "Start channel")) == pytest.approx(place, abs=1)
         with page.expect_navigation():
             page.mouse.click(*place)
@@ -92,7 +92,7 @@ def test_a_dead_node_comes_first_and_larger_problems_precede_smaller_ones(
         page = tab.new_page()
         page.goto("/console/?qmgr=QM1")
         expect(page.locator("tbody strong")).to_have_text(
-            ["Node node3 is down or unreachable"]
+            ["Node node3 (id 3) cannot be reached"]
             + [f"{n} dead letters on {queues[n - 1].dlq.name}" for n in range(9, 2, -1)]
         )
         expect(page.locator("#outages")).to_contain_text("Down or unreachable: node3")
@@ -109,7 +109,7 @@ def test_no_page_says_that_all_is_well_when_it_could_not_ask(page: Page, cluster
         )
         page.goto("/console/?qmgr=QM3")
         expect(page.locator(".stats dd").first).to_have_text("Unknown")
-        shows(page, "QM3 is down or unreachable")
+        shows(page, "QM3 is down")
         for path in ["channels", "queues", "dead-letters", "dead-letters/poison"]:
             page.goto(f"/console/{path}?qmgr=QM3")
             expect(page.locator(".empty").first).to_contain_text("but QM3 could not be asked")

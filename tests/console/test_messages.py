@@ -228,7 +228,7 @@ def test_an_export_without_a_locked_message_says_so(
         assert "incomplete" in download.value.suggested_filename
         follow(page, "Show locked messages")
         follow(page.locator("tbody"), "…")
-        shows(page, "Locked:")
+        shows(page, "Locked by")
         expect(button(page, "Discard")).to_have_count(0)
 
         # Beyond 4 MiB the response begins before the locked message is reached.
@@ -377,8 +377,9 @@ def test_an_id_is_found_on_the_queues_that_the_role_may_read(
     ]:
         page.get_by_label("Message id or").fill(text)
         press(page, "Find")
-        expect(page.locator("tbody tr")).to_contain_text(bodies)
-        expect(page.locator("tbody tr")).to_have_count(len(bodies))
+        found = page.locator("table").first.locator("tbody tr")
+        expect(found).to_contain_text(bodies)
+        expect(found).to_have_count(len(bodies))
     check_page(page, "find-message")
 
     path = f"/console/queues/find?{urlencode({'id': correl})}"

@@ -161,7 +161,7 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
     page.goto(log)
     page.get_by_label("Event").select_option("dead_lettered")
     press(page, "Filter")
-    expect(rows).to_contain_text(["code <number>"] * 2)
+    expect(rows).to_contain_text(["code 17"] * 2)
     check_page(page, screenshot="log")
     with page.expect_download() as export:
         page.get_by_role("link", name="Export").click()

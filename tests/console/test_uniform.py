@@ -127,4 +127,4 @@ def test_the_queue_form_names_the_cluster_and_warns_of_a_missing_backout_queue(p
     page.get_by_label("Name (case").fill("RETURNS")
     page.get_by_label("(BOQNAME)").fill("RETURNS.BACKOUT")
     press(page, "Create queue in cluster UNIFORM")
-    expect(page.locator("#notices .warn")).to_contain_text("RETURNS.BACKOUT does not exist")
+    expect(page.locator("#notices .warn")).to_contain_text("there is no queue RETURNS.BACKOUT")

@@ -142,7 +142,7 @@ async fn regression_health_names_a_backlog_that_no_channel_is_sending() {
         .expect("advice");
     assert_eq!(
         problem,
-        "QM1: transmission queue QM2 has 1 unsent message. Channel QM1.TO.QM2 was stopped by an operator"
+        "critical: QM1: Channel QM1.TO.QM2 is stopped: transmission queue QM2 has 1 unsent message. Channel QM1.TO.QM2 was stopped by an operator"
     );
     shell(&nodes, 2, command);
     nodes.wait_depth(1, "QM2", 0).await;

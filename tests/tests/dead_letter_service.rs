@@ -74,7 +74,7 @@ async fn eighteen_deliveries_then_poison_and_the_way_back() {
         .lines()
         .map(|line| json(line)["reason"].clone())
         .collect();
-    assert_eq!(reasons, ["quarantined", "removed", "restored", "moved"]);
+    assert_eq!(reasons, ["quarantined", "removed", "restored", "retried"]);
 }
 
 /// Acceptance check 14, the other outcomes: what used up its eighteen deliveries is removed, or is on the dead-letter queue where it was put,

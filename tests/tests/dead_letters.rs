@@ -672,7 +672,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
     let (purged, _) = run(&["purge", "DEV.QUEUE.2", "--all", "--yes"], 0);
     assert!(purged.starts_with("Removed 1 of 1 matching"), "{purged}");
     let (account, _) = run(&["log", "account"], 0);
-    for word in ["dead_lettered", "moved", "removed"] {
+    for word in ["dead_lettered", "retried", "removed"] {
         assert!(account.contains(word), "{word}: {account}");
     }
 }

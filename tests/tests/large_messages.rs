@@ -50,7 +50,7 @@ async fn regression_a_message_above_the_limit_of_requests_is_got_browsed_and_dum
         .await
         .expect("put");
     let client = nodes.admin_client(1).await;
-    let mut dump = client.admin().dump("QM1").await.expect("a dump");
+    let mut dump = client.admin().dump("QM1", "").await.expect("a dump");
     let mut dumped = 0;
     while let Some(item) = dump.next().await.expect("all of it") {
         dumped += usize::from(item.message.is_some_and(|m| m.data == long));

@@ -23,6 +23,7 @@ pub mod receivers;
 mod rights;
 mod server;
 pub mod stages;
+mod streaming;
 mod suggestions;
 mod together;
 mod topics;
@@ -108,7 +109,9 @@ pub async fn run(
                 remarks.extend(Box::pin(executor.stranded_backlogs()).await);
             }
             let answer = answer.with_remarks(&remarks);
-            executor.follow_up(action.as_ref(), answer).await
+            executor
+                .follow_up(action.as_ref(), answer, &std::sync::OnceLock::new())
+                .await
         }
         Err(error) => Answer::syntax(command, &error),
     };
@@ -378,7 +381,7 @@ impl Executor<'_> {
         objects.kept.get(&name).map(listener_port)
     }
 
-    /// Checks `REPLICAS`, `UNICLUS`, `NPMCLASS` and `ORDERKEY` against the state of the cluster.
+    /// Checks `REPLICAS`, `UNICLUS`, `NPMCLASS`, `STREAMQ` and `ORDERKEY` against the state of the cluster.
     async fn refusal_of_change(
         &self,
         definitions: &Definitions,
@@ -402,7 +405,9 @@ impl Executor<'_> {
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
             return Some(answer);
         }
-        if let Some(answer) = self.refusal_of_message_class(definitions, action) {
+        if let Some(answer) = (self.refusal_of_message_class(definitions, action))
+            .or_else(|| self.refusal_of_streaming(definitions, action))
+        {
             return Some(answer);
         }
         Box::pin(self.refusal_of_order_key(definitions, action, plan)).await
@@ -643,6 +648,10 @@ impl Executor<'_> {
                 name: name.to_owned(),
                 found: ObjectKind::LocalQueue,
             }));
+        }
+        let version = self.command(action.clone()).ok()?.version;
+        if version > self.definitions().command_version {
+            return Some(Answer::refused(&CommandError::NotYet { version }));
         }
         let request = request::AlterQueue {
             queue,

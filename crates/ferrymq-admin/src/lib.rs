@@ -9,4 +9,5 @@
 
 pub mod autoconfig;
 pub mod commands;
+pub mod problems;
 pub mod services;

@@ -215,11 +215,12 @@ type Affix = fn(&RedeliveryPolicy) -> Option<&String>;
 #[must_use]
 pub fn is_named_as_target(objects: &QueueManager, name: &QueueName) -> bool {
     let is = |target: &Option<QueueName>| target.as_ref() == Some(name);
+    let by_local = |it: &ferrymq_objects::LocalQueue| {
+        is(&it.backout_requeue_name) || is(&it.initiation_queue) || is(&it.stream_queue())
+    };
     let by_queue = |queue: &Queue| match queue {
-        Queue::Local(local) => is(&local.backout_requeue_name) || is(&local.initiation_queue),
-        Queue::Model(model) => {
-            is(&model.template.backout_requeue_name) || is(&model.template.initiation_queue)
-        }
+        Queue::Local(local) => by_local(local),
+        Queue::Model(model) => by_local(&model.template),
         Queue::Alias(alias) => is(&alias.target),
         Queue::Remote(remote) => {
             is(&remote.remote_name)

@@ -99,8 +99,9 @@ pub enum Event {
         reason: ReasonCode,
     },
     /// The receiver waits and repeats the put (`MRRTY`).
-    #[error("message {message_id} cannot be put yet: {reason}")]
+    #[error("message {message_id} cannot be put to {queue} yet: {reason}")]
     MessageRetry {
+        queue: String,
         message_id: MessageId,
         reason: ReasonCode,
     },

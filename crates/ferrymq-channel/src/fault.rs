@@ -26,7 +26,9 @@ impl ChannelFault {
     pub(crate) fn of(event: &Event) -> Option<Self> {
         let (reason, message_id) = match event {
             Event::NotConsumed { message_id, reason }
-            | Event::MessageRetry { message_id, reason } => (Some(*reason), Some(*message_id)),
+            | Event::MessageRetry {
+                message_id, reason, ..
+            } => (Some(*reason), Some(*message_id)),
             Event::QueueManagerRefused { reason, .. } => (Some(*reason), None),
             Event::SequenceError { .. } => (Some(ReasonCode::CHANNEL_SEQUENCE_ERROR), None),
             Event::TransmissionQueueInhibited => (Some(ReasonCode::GET_INHIBITED), None),

@@ -63,7 +63,7 @@ impl Node {
         &self.replication
     }
 
-    pub fn security(&self) -> &Security {
+    pub fn security(&self) -> &Arc<Security> {
         &self.security
     }
 

@@ -134,11 +134,18 @@ fn fits_queue(pattern: &str, queue: &str, text: &str) -> bool {
     fits(pattern, text) || QueueName::are_same(pattern, text) || fits_adapted() == Some(true)
 }
 
-fn fits_cause(wanted: &str, cause: &str) -> bool {
+/// Whether a cause satisfies `CAUSE`: a pattern, or the hash or the label of a group.
+#[must_use]
+pub fn fits_cause(wanted: &str, cause: &str) -> bool {
     let hash = (wanted.len() == 16)
         .then(|| u64::from_str_radix(wanted, 16).ok())
         .flatten();
-    fits(wanted, cause) || hash.is_some_and(|hash| hash == cause_hash(cause))
+    // The label of a group stands for all its causes.
+    let is_label = wanted.contains("<number>");
+    let hash = hash.or_else(|| is_label.then(|| cause_hash(&wanted.replace("<number>", "0"))));
+    fits(wanted, cause)
+        || hash.is_some_and(|hash| hash == cause_hash(cause))
+        || (is_label && fits(wanted, &crate::cause_label(cause)))
 }
 
 /// Whether a text fits a pattern in which `*` stands for any characters and `?` for one. Takes at most their lengths multiplied.

@@ -19,7 +19,7 @@ mod service;
 pub use alerts::{Alert, GROWTH_WINDOW, Sample, UNATTENDED_MAX, Watch};
 pub use cause::{cause_hash, cause_label};
 pub use code::Code;
-pub use conditions::{Conditions, Subject, fits};
+pub use conditions::{Conditions, Subject, fits, fits_cause};
 pub use handler_table::{
     HandlerAction, HandlerRule, HandlerTable, TABLE_LENGTH_MAX, TableError, Target, Wait,
 };

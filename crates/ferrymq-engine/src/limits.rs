@@ -22,7 +22,7 @@ pub struct Limits {
     pub spill_window_bytes: u64,
     /// Bytes of persistent messages that are kept in memory beside the store; older ones are fetched. Default 256 MiB.
     pub cache_bytes_max: u64,
-    /// Account entries that are kept; the oldest go first. Default 100,000.
+    /// Entries of the message log that are kept, and as many again of traffic. The oldest go first. Default 100,000.
     pub account_entries_max: usize,
     /// Dynamic queues, temporary and permanent ones together, without the managed queues of subscriptions. Beyond: 2102. Default 10,000.
     pub dynamic_queues_max: usize,

@@ -11,8 +11,9 @@ use ferrymq_types::{
 };
 
 use crate::api::{
-    ConnectionId, DeadGroup, DeadGroupPlace, DeadQueueStatistics, DumpItem, HandleId, MoveCounts,
-    OpenOptions, QueueStatistics, RaisedAlert, RequestId, TopicStatus,
+    ConnectionId, DeadGroup, DeadGroupPlace, DeadQueueStatistics, DumpItem, HandleId, HandleKey,
+    HandleStatus, MoveCounts, OpenOptions, QueueStatistics, RaisedAlert, RequestId, TopicStatus,
+    request,
 };
 use crate::queues::MessageBookmark;
 use crate::topics::{PromiseDraft, TopicBookmark};
@@ -25,6 +26,13 @@ pub(crate) struct Pass<M, F> {
     pub(crate) found: F,
 }
 
+/// Where a listing of handles continues: among the locked messages, the handles, and the consumers without a handle.
+pub(crate) type HandleBookmark = (
+    Bookmark<UnitOfWorkId, Bookmark<Sequence>>,
+    Bookmark<(ConnectionId, HandleId)>,
+    Bookmark<ConnectionId>,
+);
+
 type OpenQueue = (ConnectionId, QueueName, OpenOptions);
 type Depths = Vec<(QueueName, u64)>;
 
@@ -36,6 +44,8 @@ pub(crate) enum Query {
     ),
     DynamicQueues(Pass<Bookmark<ObjectId>, BTreeMap<QueueName, LocalQueue>>),
     OpenQueues(Pass<Bookmark<(ConnectionId, HandleId)>, Vec<OpenQueue>>),
+    Handles(Pass<HandleBookmark, BTreeMap<HandleKey, HandleStatus>>),
+    IdsEnding(request::IdsEnding, Pass<MessageBookmark, Vec<MessageId>>),
     Uncommitted(Pass<Bookmark<UnitOfWorkId>, work::BTreeMap<ConnectionId, (u64, u64)>>),
     Topics(Pass<TopicBookmark, Box<TopicStatus>>),
     Dump(usize, Pass<MessageBookmark, Vec<DumpItem>>),

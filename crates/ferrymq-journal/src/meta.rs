@@ -21,7 +21,7 @@ pub(crate) const FORMAT: u32 = 1;
 pub(crate) const REPLICA_FORMAT: u32 = 2;
 
 /// The newest revision of the stored rows that this release reads. Each revision adds [`REVISION_STEP`] to the format in the file.
-pub(crate) const REVISION_MAX: u32 = 1;
+pub(crate) const REVISION_MAX: u32 = 2;
 
 const REVISION_STEP: u32 = 2;
 

@@ -122,8 +122,8 @@ pub fn display(
             applications(display, view, &status.applications)
         }
         DisplayNoun::Connection => connections(display, &status.queue_manager),
-        DisplayNoun::ConnectionHandles => connection_handles(display, &status.queue_manager),
-        DisplayNoun::QueueHandles => queue_handles(display, queue_manager, &status.queue_manager),
+        DisplayNoun::ConnectionHandles => connection_handles(display, status),
+        DisplayNoun::QueueHandles => queue_handles(display, queue_manager, status),
         DisplayNoun::ListenerStatus => {
             listener_statuses(display, queue_manager, &status.queue_manager)
         }

@@ -147,10 +147,8 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
         return None;
     };
     let usage = qmgr.usage_of(queue);
-    if queue.dead_letter_service
-        && !matches!(usage, Usage::Backout | Usage::DeadLetter | Usage::Poison)
-    {
-        let why = "DLQSVC(YES) has no effect, so no rule handles its messages; add USAGE(BACKOUT)";
+    if queue.dead_letter_service && matches!(usage, Usage::Transmission | Usage::Expiry) {
+        let why = "DLQSVC(YES) has no effect on a transmission or expiry queue";
         return Some(why.to_owned());
     }
     let policy = qmgr.redelivery_with_threshold(name, usage, queue.backout_threshold)?;
@@ -190,6 +188,23 @@ fn rule_problem(qmgr: &QueueManager, rule: &DeadLetterRule) -> Option<String> {
     {
         return Some(format!(
             "no name can match {pattern}, so later rules handle its dead letters; the wildcards of rules are * and ?"
+        ));
+    }
+    let origin = c
+        .origin_queue
+        .as_ref()
+        .and_then(|it| QueueName::new(it.trim_end()).ok());
+    if let Some(origin) = origin.and_then(|it| qmgr.queues.get(&it))
+        && let Some(backouts) = origin.setting("BOQNAME")
+        && let Some(Queue::Local(backouts)) = backouts
+            .as_str()
+            .and_then(|it| qmgr.queues.get(&QueueName::new(it).ok()?))
+        && !backouts.dead_letter_service
+        && matches!(qmgr.usage_of(backouts), Usage::Normal | Usage::Backout)
+    {
+        let (origin, backouts) = (&origin.base().name, &backouts.base.name);
+        return Some(format!(
+            "the dead letters of {origin} go to its backout queue, where rules act only after ALTER QLOCAL('{backouts}') DLQSVC(YES)"
         ));
     }
     let queue = rule.forward_queue.as_ref()?;

@@ -59,13 +59,19 @@ impl Statement {
             .collect()
     }
 
-    /// The lines that follow the answer once the command is done: something that an administrator counts on does not happen here, or
-    /// what was defined makes dead messages hard to tell apart.
+    /// The lines that follow the answer once the command is done: a setting has no effect, or makes dead letters hard to tell apart.
     ///
-    /// What is not missed where it is set is named by `ferrymq config check` alone.
+    /// Every dump of IBM MQ defines the `SYSTEM.*` objects, so of their settings only those are named that somebody would miss.
+    /// A namelist may still be named by `CLUSNL`.
     #[must_use]
     pub fn remarks(&self) -> Vec<OperatorMessage> {
-        let missed = self.in_vain().into_iter().filter(|(_, n)| n.missed);
+        let is_system = self
+            .object_name()
+            .is_some_and(|it| it.starts_with("SYSTEM."));
+        let missed = self
+            .in_vain()
+            .into_iter()
+            .filter(|(what, n)| n.missed || !(is_system || *what == "NAMELIST"));
         let missed = missed.map(|(what, no_effect)| OperatorMessage {
             id: "FMQ8029W",
             text: format!("{what} {}.", consequence(no_effect.why)),

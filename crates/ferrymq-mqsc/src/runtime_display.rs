@@ -5,12 +5,14 @@
 use std::collections::BTreeMap;
 
 use ferrymq_objects::{AttributeValue, KeptKind, KeptObject, QueueManager};
-use ferrymq_types::QueueName;
+use ferrymq_types::{QueueName, Timestamp};
 
 use crate::found::{Found, keyed};
 
 use crate::statement::{Display, Pattern};
-use crate::status::{ConnectionStatus, OpenObject, QueueManagerStatus, ReplicaSummary};
+use crate::status::{
+    ConnectionStatus, OpenObject, QueueManagerStatus, ReplicaSummary, RuntimeStatus,
+};
 use crate::status_row::{date, number, shown, status_rows, text, time, word, yes_no};
 
 status_rows! {
@@ -28,23 +30,31 @@ status_rows! {
 pub(crate) struct HandleStatus {
     object: OpenObject,
     by: ConnectionStatus,
+    now: Timestamp,
 }
 
 status_rows! {
     HANDLE_STATUS: HandleStatus;
     "APPLDESC", false, false, |h| text(h.by.host.as_ref()?);
     "APPLTAG", false, false, |h| text(&h.by.application);
+    "BACKOUTS", true, false, |h| number(h.object.consumer?.backouts);
     "BROWSE", false, false, |h| yes_no(h.object.browse);
     "CHANNEL", false, false, |h| text(h.by.channel.as_ref().map_or("", AsRef::as_ref));
     "CONN", false, false, |h| text(&connection_id(&h.by));
     "CONNAME", false, false, |h| text(&h.by.address);
+    "GETRATE", true, false, |h| number(h.object.consumer?.per_minute);
+    "GETS", true, false, |h| number(h.object.consumer?.committed);
     "INPUT", false, false, |h| word(h.object.input);
     "INQUIRE", false, false, |h| yes_no(h.object.inquire);
+    "LGETDATE", false, false, |h| date(h.object.consumer?.last_get);
+    "LGETTIME", false, false, |h| time(h.object.consumer?.last_get);
     "OBJNAME", false, false, |h| text(&h.object.name);
     "OBJTYPE", false, false, |_| word("QUEUE");
     "OUTPUT", false, false, |h| yes_no(h.object.output);
     "SET", false, false, |h| yes_no(h.object.set);
     "TYPE", false, false, |_| word("HANDLE");
+    "UNSETAGE", true, false, |h| number(h.object.consumer?.oldest.map_or(0, |it| h.now.since(it).as_secs()));
+    "UNSETTLED", true, false, |h| number(h.object.consumer?.unsettled);
     "USERID", false, false, |h| text(&h.by.user);
 }
 
@@ -99,18 +109,30 @@ pub(crate) fn connections(display: &Display, status: &QueueManagerStatus) -> Vec
 }
 
 /// What sessions of applications have open.
-fn handles(status: &QueueManagerStatus) -> impl Iterator<Item = HandleStatus> {
+fn handles(status: &RuntimeStatus) -> impl Iterator<Item = HandleStatus> {
+    let (now, status) = (status.now, &status.queue_manager);
     let connections = status.connections.iter().map(|c| (c.id, c));
     let connections: BTreeMap<u64, &ConnectionStatus> = connections.collect();
     status.open.iter().filter_map(move |object| {
-        let by = (*connections.get(&object.connection)?).clone();
+        let by = match connections.get(&object.connection) {
+            Some(session) => (*session).clone(),
+            None => {
+                let (user, application) = object.owner.clone()?;
+                ConnectionStatus {
+                    id: object.connection,
+                    application,
+                    user,
+                    ..ConnectionStatus::default()
+                }
+            }
+        };
         let object = object.clone();
-        Some(HandleStatus { object, by })
+        Some(HandleStatus { object, by, now })
     })
 }
 
 /// `DISPLAY CONN TYPE(HANDLE)`: a block for each queue that is open.
-pub(crate) fn connection_handles(display: &Display, status: &QueueManagerStatus) -> Vec<Found> {
+pub(crate) fn connection_handles(display: &Display, status: &RuntimeStatus) -> Vec<Found> {
     handles(status)
         .filter(|h| display.name.matches(&connection_id(&h.by)))
         .map(|h| {
@@ -131,7 +153,7 @@ pub(crate) fn connection_handles(display: &Display, status: &QueueManagerStatus)
 pub(crate) fn queue_handles(
     display: &Display,
     queue_manager: &QueueManager,
-    status: &QueueManagerStatus,
+    status: &RuntimeStatus,
 ) -> Vec<Found> {
     let is_visible =
         |name: &str| QueueName::new(name).is_ok_and(|n| queue_manager.queues.contains_key(&n));

@@ -4,7 +4,7 @@ use core::net::SocketAddr;
 use std::collections::BTreeMap;
 
 use ferrymq_objects::status::{
-    Averages, ChannelState, ChannelStatus, QueueStatistics, TopicStatus,
+    Averages, ChannelState, ChannelStatus, ConsumerStatus, QueueStatistics, TopicStatus,
 };
 use ferrymq_objects::{MessageCompression, ObjectKind};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, Timestamp};
@@ -63,7 +63,7 @@ pub struct ReplicaSummary {
     pub lag_bytes: u64,
 }
 
-/// A queue that a session has open.
+/// A queue that a session has open, or gets from by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenObject {
     /// [`ConnectionStatus::id`] of the session.
@@ -80,10 +80,14 @@ pub struct OpenObject {
     pub inquire: bool,
     /// `SET`.
     pub set: bool,
+    /// What it has got, if it is a consumer.
+    pub consumer: Option<ConsumerStatus>,
+    /// The user and the application, in case the connection is a single call and no session.
+    pub owner: Option<(String, String)>,
 }
 
 /// A session of an application.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ConnectionStatus {
     /// `CONN`.
     pub id: u64,

@@ -305,9 +305,9 @@ pub(crate) async fn assemble(
     };
     let (first_roles, new_roles) = mpsc::unbounded_channel();
     let replication = Arc::new(Replication::new(queue_managers.clone(), first_roles));
-    let node = Node::start(security.clone(), replication.clone());
-    host.tasks().spawn(balancing::run(replication.clone()));
-    let server = Arc::new(CommandServer::new(security, replication));
+    let node = Node::start(security, replication.clone());
+    host.tasks().spawn(balancing::run(replication));
+    let server = Arc::new(CommandServer::new(node.clone()));
     MemberService::answer_own_node(&server);
     host.tasks()
         .spawn(member_tasks::run(server.replication().clone()));

@@ -39,6 +39,7 @@ mod resolve;
 mod snapshot;
 mod statistics;
 pub mod status;
+mod streaming;
 mod subscription;
 mod system_objects;
 mod table;

@@ -49,6 +49,10 @@ pub struct Message {
     pub last_cause: String,
     /// For the original of an edited message: the edit as a unified diff.
     pub difference: String,
+    /// Who has locked it.
+    pub holder: String,
+    /// Where it was put; may be empty if that is where it is.
+    pub put_queue_manager: String,
 }
 
 fn text_property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a str> {
@@ -113,6 +117,8 @@ impl Message {
             due_ms: found.due_ms,
             last_cause: found.last_cause,
             difference: found.difference,
+            holder: found.holder,
+            put_queue_manager: found.put_queue_manager,
             ..message
         }
     }

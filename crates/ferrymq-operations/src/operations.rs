@@ -97,10 +97,14 @@ pub trait Operations: Transport {
         Ok(self.call(request).await?.scripts)
     }
 
-    /// Every message of every queue.
-    async fn dump(&self, qmgr: &str) -> Streamed<pb::DumpResponse, Self> {
-        let queue_manager = qmgr.to_owned();
-        self.stream(pb::DumpRequest { queue_manager }).await
+    /// Every message of a queue, or of all if `queue` is empty.
+    async fn dump(&self, qmgr: &str, queue: &str) -> Streamed<pb::DumpResponse, Self> {
+        let (queue_manager, queue) = (qmgr.to_owned(), queue.to_owned());
+        self.stream(pb::DumpRequest {
+            queue_manager,
+            queue,
+        })
+        .await
     }
 
     /// Backs the node up into `directory`, a new absolute path on its own machine.

@@ -13,6 +13,7 @@ mod migrate;
 mod note;
 pub mod plans;
 pub mod preconditions;
+pub mod problems;
 mod properties;
 mod refusal;
 mod rows;

@@ -23,7 +23,7 @@ fields! {
     BatchInDoubt = BatchInDoubt { id, first_number, last_number, messages }
     ReceiverRow = ReceiverRow { channel, sender, sender_name, generation, last_committed, last_batch, reset_to }
     UnitOfWorkRow = UnitOfWorkRow { id, outcome, time, message_id }
-    AccountEntry = AccountRow { number, message_id, from, to, who, time, cause_hash, operation, detail; flatten reason }
+    AccountEntry = AccountRow { number, message_id, from, to, who, time, cause_hash, operation, detail, cause, correlation_id; flatten reason }
     JobOrder = JobOrder { from, to, limit, rate, canary, gate, expiry, keeps_cycles, who, why; flatten filter }
     JobFilter in JobOrder { message_id, correlation_id, origin, reason, cause_hash, since, until, selector }
     JobProgress = JobProgress {
@@ -149,6 +149,9 @@ impl Fields<pb::AccountRow> for AccountReason {
             Self::Restored => Reason::Restored,
             Self::Lapsed => Reason::Lapsed,
             Self::Held(_) => Reason::Held,
+            Self::Put => Reason::Put,
+            Self::Got => Reason::Got,
+            Self::Failed => Reason::Failed,
         });
     }
 
@@ -172,6 +175,9 @@ impl Fields<pb::AccountRow> for AccountReason {
             Ok(Reason::Restored) => Self::Restored,
             Ok(Reason::Lapsed) => Self::Lapsed,
             Ok(Reason::Held) => Self::Held(code),
+            Ok(Reason::Put) => Self::Put,
+            Ok(Reason::Got) => Self::Got,
+            Ok(Reason::Failed) => Self::Failed,
             Ok(Reason::Unspecified) | Err(_) => return Err(value("reason", row.reason)),
         })
     }

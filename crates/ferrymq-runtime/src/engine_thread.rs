@@ -768,6 +768,17 @@ impl EngineThread {
         )))
     }
 
+    /// Says how many non-persistent messages each queue loses with this engine. Only a single copy `saves_some`.
+    fn log_dropped_messages(&self, saves_some: bool) {
+        for (queue, messages) in self.parts.engine.non_persistent_depths() {
+            if !(saves_some
+                && queue.non_persistent_class == ferrymq_objects::NonPersistentClass::High)
+            {
+                tracing::info!(id = "FMQ9858I", qmgr = %self.parts.name, queue = %queue.base.name, messages, "non-persistent messages are dropped, because the queue manager stops on this node");
+            }
+        }
+    }
+
     /// A stop in good order: everything that was answered or will be is durable first.
     fn stop(&mut self, commit: &mut Commit) -> Result<(), String> {
         self.end_all_pages();
@@ -776,6 +787,7 @@ impl EngineThread {
         if stored.is_ok() || matches!(commit, Commit::Local(_)) {
             self.settle(commit)?;
         }
+        self.log_dropped_messages(matches!(commit, Commit::Local(_)));
         if let Commit::Local(_) = commit {
             let read = |queue, sequence| self.reader.message(queue, sequence);
             let (parts, last) = (&self.parts, commit.readable());

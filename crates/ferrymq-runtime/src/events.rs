@@ -76,7 +76,7 @@ impl Departures {
         if self.hidden > 0 {
             info!(
                 id = "FMQ9020W", qmgr = %name, messages = self.hidden,
-                "some message events were omitted from this log; `ferrymq log account` lists them all"
+                "some message events were omitted from this log; `ferrymq log messages` lists them all"
             );
         }
         *self = Self::default();
@@ -250,7 +250,7 @@ pub async fn run(
             } => warn!(
                 id = "FMQ9022W", qmgr = %name, queue = %queue_name, object = %queue, messages,
                 "messages are stored for an undefined queue; they are kept but not delivered; \
-                 see `ferrymq dump --all`"
+                 see `ferrymq dump`"
             ),
         }
     }

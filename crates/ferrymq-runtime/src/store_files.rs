@@ -10,7 +10,8 @@ use ferrymq_types::QueueManagerName;
 /// The revision that a store needs before it takes the fields of a command version.
 pub(crate) const fn revision_of(command_version: u32) -> u32 {
     match command_version {
-        Command::VERSION_OF_STORE_REVISION_1.. => 1,
+        Command::VERSION_OF_STORE_REVISION_2.. => 2,
+        Command::VERSION_OF_STORE_REVISION_1 => 1,
         _ => 0,
     }
 }

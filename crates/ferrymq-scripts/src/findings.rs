@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 
 use ferrymq_mqsc::{Attribute, Definition, Subject, definitions};
 use ferrymq_objects::{
-    AttributeForm, AttributeValue, AuthorityChecks, DefinitionType, KeptKind, NoEffect, ObjectKind,
-    Queue, QueueManager, Usage, channel_rule_no_effect, queue_manager_attribute,
-    queue_manager_no_effect,
+    AttributeValue, AuthorityChecks, KeptKind, NoEffect, ObjectKind, QueueManager,
+    channel_rule_no_effect, queue_manager_no_effect,
 };
-use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
-use crate::automatic_queues::exclusive_model_problem;
+use crate::references::missing;
 
 /// Something that an administrator should know of a definition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -134,76 +132,5 @@ fn attributes(definition: &Definition, queue_manager: &QueueManager, found: &mut
                 why,
             });
         }
-    }
-}
-
-/// Whether an attribute is the name of a topic object.
-fn names_topic(subject: &Subject, keyword: &str, queue_manager: &QueueManager) -> bool {
-    let Subject::Object { kind, name } = subject else {
-        return false;
-    };
-    let is_alias = *kind == ObjectKind::AliasQueue && keyword == "TARGET";
-    let name = QueueName::new(name).ok().filter(|_| is_alias);
-    matches!(keyword, "TOPICOBJ" | "TPROOT")
-        || name.is_some_and(|name| queue_manager.topic_alias(&name).is_some())
-}
-
-/// What an attribute names that is not there.
-fn missing(
-    subject: &Subject,
-    keyword: &str,
-    value: &AttributeValue,
-    queue_manager: &QueueManager,
-) -> Option<String> {
-    let name = value.as_str().filter(|name| !name.is_empty())?;
-    if keyword == "CONNAUTH" {
-        let why = queue_manager.connection_authentication().err()?;
-        return Some(format!("{why}, so all applications are refused"));
-    }
-    if keyword == "SSLCIPH" {
-        let why = CipherSpec::parse(name).err()?;
-        return Some(format!("the channel admits nobody: {why}"));
-    }
-    if matches!(keyword, "AUTOQ" | "TMPMODEL") {
-        let (wanted, word) = match keyword {
-            "AUTOQ" => (DefinitionType::PermanentDynamic, "PERMDYN"),
-            _ => (DefinitionType::TemporaryDynamic, "TEMPDYN"),
-        };
-        let queue = queue_manager.queues.get(&QueueName::new(name).ok()?);
-        let fits =
-            matches!(queue, Some(Queue::Model(model)) if model.template.definition_type == wanted);
-        if fits && keyword == "AUTOQ" {
-            return exclusive_model_problem(queue_manager, ObjectKind::ModelQueue, name);
-        }
-        return (!fits).then(|| format!("there is no model queue {name} with DEFTYPE({word})"));
-    }
-    if names_topic(subject, keyword, queue_manager) {
-        let missing = queue_manager.resolve_topic(name, "x").is_err();
-        return missing.then(|| format!("there is no topic object {name}"));
-    }
-    let spec = match subject {
-        Subject::QueueManager => queue_manager_attribute(keyword),
-        Subject::Object { kind, .. } => kind.attribute(keyword),
-        Subject::ChannelRule { .. } | Subject::Authority { .. } => return None,
-    };
-    let form = spec.ok()?.form;
-    if form == AttributeForm::ProcessName {
-        let name = ProcessName::new(name).ok()?;
-        let there = queue_manager.processes.contains_key(&name);
-        return (!there).then(|| format!("there is no process {name}"));
-    }
-    // These may name the queue of another queue manager, or one that is made when it is needed.
-    let may_be_missing = matches!(keyword, "RNAME" | "DEST" | "DLQNAME" | "EXPNAME" | "FWDQ");
-    if form != AttributeForm::QueueName || may_be_missing {
-        return None;
-    }
-    let name = QueueName::new(name).ok()?;
-    let transmits = matches!(keyword, "XMITQ" | "DEFXMITQ");
-    match queue_manager.queues.get(&name) {
-        None => Some(format!("there is no queue {name}")),
-        Some(Queue::Local(q)) if transmits && q.usage != Usage::Transmission => {
-            Some(format!("queue {name} is not a transmission queue"))
-        }
-        Some(_) => None,
     }
 }

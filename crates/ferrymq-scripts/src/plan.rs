@@ -2,11 +2,13 @@
 
 mod order;
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::references::{Dependants, missing_targets};
 use ferrymq_mqsc::{
-    Attribute, Definition, Statement, Subject, definitions, exported_keywords, skipped_template,
-    with_omitted_defaults, words,
+    Attribute, Definition, Statement, Subject, dead_letter_problem, definitions, exported_keywords,
+    skipped_template, with_omitted_defaults, words,
 };
 use ferrymq_objects::{
     AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
@@ -190,6 +192,34 @@ fn run(mut after: Rehearsal, script: &[ScriptCommand], prune: bool) -> (Rehearsa
                 }
             }
         }
+    }
+    let (objects, dependants) = (after.queue_manager(), OnceCell::new());
+    for command in script.iter().filter(|it| !it.summary().contains("SYSTEM.")) {
+        let Some(action) = command.statement.as_ref().ok().and_then(Statement::action) else {
+            continue;
+        };
+        let missing = missing_targets(objects, &action)
+            .into_iter()
+            .map(|it| it.warning);
+        let unusable = action.object().and_then(|(kind, name, _)| {
+            Some(format!(
+                "{name}: {}.",
+                dead_letter_problem(objects, kind, name)?
+            ))
+        });
+        let named = action.deleted().and_then(|(kind, name)| {
+            dependants
+                .get_or_init(|| Dependants::of(objects))
+                .warning(kind.class(), name)
+        });
+        let texts = missing
+            .chain(unusable)
+            .chain(named)
+            .map(|text| format!("FMQ8301W: {text}"));
+        proposal.warnings.extend(texts.map(|text| LineRemark {
+            line: command.line,
+            text,
+        }));
     }
     (after, proposal)
 }

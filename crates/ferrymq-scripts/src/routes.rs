@@ -56,6 +56,8 @@ pub(crate) enum Traffic {
     /// `None` for those without a route of their own.
     ToQueueManager(Option<QueueName>),
     Backouts(QueueName),
+    /// The copies that a queue makes for its `STREAMQ`.
+    Copies(QueueName),
     /// The dead letters of a queue or pattern, by the redelivery policies.
     Failed(String),
     Expired(String),
@@ -88,9 +90,16 @@ impl Traffic {
                 if old
                     .into_iter()
                     .chain(new)
-                    .any(|it| backout_queue(it).is_some())
+                    .any(|it| named(it, "BOQNAME").is_some())
                 {
                     found.push(Self::Backouts(name.clone()));
+                }
+                if old
+                    .into_iter()
+                    .chain(new)
+                    .any(|it| named(it, "STREAMQ").is_some())
+                {
+                    found.push(Self::Copies(name.clone()));
                 }
                 if old.into_iter().chain(new).any(stands_for_queue_manager) {
                     found.push(Self::ToQueueManager(Some(name)));
@@ -156,11 +165,12 @@ impl Traffic {
                     .queues
                     .get(name)
                     .filter(|it| matches!(it, Queue::Local(_) | Queue::Model(_)))?;
-                match backout_queue(queue) {
+                match named(queue, "BOQNAME") {
                     Some(own) => own,
                     None => return Self::Failed(queue.base().name.to_string()).address(objects),
                 }
             }
+            Self::Copies(name) => named(objects.queues.get(name)?, "STREAMQ")?,
             Self::Failed(name) => match policy(name).and_then(|it| it.dead_letter_queue) {
                 Some(own) => QueueName::new(&own).ok()?,
                 None => return Self::DeadLetters.address(objects),
@@ -210,8 +220,9 @@ pub(crate) fn sent_queue(objects: &QueueManager, channel: &ChannelName) -> Optio
     QueueName::new(objects.channels.get(channel)?.setting("XMITQ")?.as_str()?).ok()
 }
 
-fn backout_queue(queue: &Queue) -> Option<QueueName> {
-    QueueName::new(queue.setting("BOQNAME")?.as_str()?).ok()
+/// The queue that an attribute names.
+fn named(queue: &Queue, keyword: &str) -> Option<QueueName> {
+    QueueName::new(queue.setting(keyword)?.as_str()?).ok()
 }
 
 fn stands_for_queue_manager(queue: &Queue) -> bool {

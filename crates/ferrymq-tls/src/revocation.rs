@@ -206,7 +206,14 @@ fn check_supported(list: &CertificateRevocationList<'_>) -> Result<(), &'static 
 
 /// Uses the algorithms of the handshake, so that both agree on which lists are valid.
 fn is_signed_by(list: &CertificateRevocationList<'_>, public_key: &[u8]) -> bool {
-    let (message, signature) = (list.tbs_cert_list.as_ref(), &list.signature_value.data);
+    is_signature(
+        list.tbs_cert_list.as_ref(),
+        &list.signature_value.data,
+        public_key,
+    )
+}
+
+pub(crate) fn is_signature(message: &[u8], signature: &[u8], public_key: &[u8]) -> bool {
     let mut algorithms = provider(None).signature_verification_algorithms.all.iter();
     algorithms.any(|algorithm| {
         algorithm

@@ -3,9 +3,12 @@
 
 use core::fmt;
 
-use crate::{MessageId, QueueName, ReasonCode, Timestamp};
+use crate::{CorrelationId, MessageId, QueueName, ReasonCode, Timestamp};
 
-/// What became of a message, but for committed gets.
+/// The start of the detail of a put, if the publication had another id than this copy. That id follows.
+pub const PUBLISHED_AS: &str = "published as ";
+
+/// What became of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AccountReason {
     /// Its expiry passed.
@@ -40,6 +43,12 @@ pub enum AccountReason {
     Lapsed,
     /// No queue takes it, for this reason code: it stays, and gets pass it over.
     Held(ReasonCode),
+    /// Its put to a queue with `MSGLOG(YES)` was committed.
+    Put,
+    /// Its get from such a queue was committed, or a channel has sent it.
+    Got,
+    /// A delivery from such a queue was backed out, and counted as a failure.
+    Failed,
 }
 
 impl AccountReason {
@@ -60,8 +69,17 @@ impl AccountReason {
             | Self::Faulted
             | Self::Removed
             | Self::Restored
-            | Self::Lapsed => None,
+            | Self::Lapsed
+            | Self::Put
+            | Self::Got
+            | Self::Failed => None,
         }
+    }
+
+    /// Whether only a queue with `MSGLOG(YES)` records it.
+    #[must_use]
+    pub const fn is_traffic(self) -> bool {
+        matches!(self, Self::Put | Self::Got | Self::Failed)
     }
 }
 
@@ -84,11 +102,14 @@ impl fmt::Display for AccountReason {
             Self::Restored => f.write_str("restored"),
             Self::Lapsed => f.write_str("lapsed"),
             Self::Held(_) => f.write_str("held"),
+            Self::Put => f.write_str("put"),
+            Self::Got => f.write_str("got"),
+            Self::Failed => f.write_str("failed"),
         }
     }
 }
 
-/// The durable record of what became of a message, but for committed gets.
+/// An entry of the message log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccountEntry {
     /// Its place in the account of its queue manager, from 1.
@@ -111,4 +132,8 @@ pub struct AccountEntry {
     pub operation: Option<u64>,
     /// Further facts in words, such as the body hashes of an edit; usually empty.
     pub detail: String,
+    /// The start of the cause of a failure; otherwise empty.
+    pub cause: String,
+    /// The correlation id of a message that was put; otherwise none.
+    pub correlation_id: CorrelationId,
 }

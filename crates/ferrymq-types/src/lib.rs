@@ -41,7 +41,7 @@ mod topic;
 mod trigger_message;
 mod write_set;
 
-pub use account::{AccountEntry, AccountReason};
+pub use account::{AccountEntry, AccountReason, PUBLISHED_AS};
 pub use attribute_value::AttributeValue;
 pub use cipher_spec::{CipherSpec, CipherSpecError};
 pub use dead_letter::DeadLetter;

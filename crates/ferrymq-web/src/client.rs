@@ -24,8 +24,15 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) fn call<'a, T: 'a>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send + 'a,
 ) -> BoxFuture<'a, Result<T>> {
-    Box::pin(async {
-        let response = tokio::time::timeout(CALL_TIMEOUT, call).await;
+    call_within(CALL_TIMEOUT, call)
+}
+
+fn call_within<'a, T: 'a>(
+    limit: Duration,
+    call: impl Future<Output = Result<Response<T>, Status>> + Send + 'a,
+) -> BoxFuture<'a, Result<T>> {
+    Box::pin(async move {
+        let response = tokio::time::timeout(limit, call).await;
         let late =
             "the queue manager did not answer in time; check whether the request took effect";
         Ok(response
@@ -49,7 +56,7 @@ impl dyn Principal {
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     services: Routes,
-    has_time_limit: bool,
+    time_limit: Option<Duration>,
 }
 
 #[tonic::async_trait]
@@ -58,10 +65,9 @@ impl Transport for Client {
 
     async fn call<C: Call>(&self, request: C) -> Result<C::Response> {
         let response = C::send(in_process(self.services.clone()), Request::new(request));
-        if self.has_time_limit {
-            call(response).await
-        } else {
-            Ok(response.await?.into_inner())
+        match self.time_limit {
+            Some(limit) => call_within(limit, response).await,
+            None => Ok(response.await?.into_inner()),
         }
     }
 
@@ -79,14 +85,22 @@ impl Client {
     pub(crate) const fn new(services: Routes) -> Self {
         Self {
             services,
-            has_time_limit: true,
+            time_limit: Some(CALL_TIMEOUT),
         }
     }
 
     /// For a call that may take minutes.
     pub(crate) fn without_time_limit(self) -> Self {
         Self {
-            has_time_limit: false,
+            time_limit: None,
+            ..self
+        }
+    }
+
+    /// For calls to all nodes, which report those that do not answer.
+    pub(crate) fn impatient(self) -> Self {
+        Self {
+            time_limit: Some(Duration::from_secs(5)),
             ..self
         }
     }
@@ -155,6 +169,7 @@ impl Client {
         let request = pb::GetStatusRequest {
             queue_manager: qmgr.to_owned(),
             queue_prefix: queue_prefix.to_owned(),
+            ..Default::default()
         };
         self.call(request).await
     }
@@ -191,7 +206,11 @@ impl Client {
         &self,
         search: pb::SearchLogRequest,
     ) -> Result<Vec<pb::ListAccountResponse>> {
-        if search.event.is_some() || search.user.is_some() || search.until_ms.is_some() {
+        if !search.ids.is_empty()
+            || search.event.is_some()
+            || search.user.is_some()
+            || search.until_ms.is_some()
+        {
             return Ok(self.call(search).await?.entries);
         }
         // Unlike a search, this has no limit.

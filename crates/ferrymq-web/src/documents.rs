@@ -95,6 +95,9 @@ pub(crate) struct MessageDocument {
     /// For the original of an edited message: the edit as a unified diff.
     #[serde(skip_serializing_if = "Option::is_none")]
     difference: Option<String>,
+    /// Who has locked it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    holder: Option<String>,
 }
 
 impl MessageDocument {
@@ -151,6 +154,7 @@ impl MessageDocument {
             due: time(message.due_ms),
             last_cause: non_empty(&message.last_cause),
             difference: non_empty(&message.difference),
+            holder: non_empty(&message.holder),
         }
     }
 }
@@ -164,12 +168,12 @@ fn property_to_json(property: &v1::Property) -> Value {
     }
 }
 
-/// A message that left a queue other than by a committed get.
+/// An entry of the message log.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct LogEntry {
     time: Option<String>,
     message_id: String,
-    /// Such as dead_lettered, retried, moved or removed.
+    /// Such as put, got, failed, dead_lettered, retried, moved or removed.
     event: String,
     from: String,
     to: Option<String>,
@@ -178,6 +182,8 @@ pub(crate) struct LogEntry {
     /// The id for `ferrymq dlq undo`.
     operation: Option<String>,
     detail: Option<String>,
+    /// The start of the cause of a failure.
+    cause: Option<String>,
 }
 
 impl LogEntry {
@@ -192,6 +198,7 @@ impl LogEntry {
             by: entry.who,
             operation: non_empty(&entry.operation),
             detail: non_empty(&entry.detail),
+            cause: non_empty(&entry.cause),
         }
     }
 }

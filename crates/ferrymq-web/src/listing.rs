@@ -63,14 +63,4 @@ impl Client {
             })?;
         }
     }
-
-    /// The messages with an id on any queue, and whether more may have it.
-    pub(crate) async fn find(
-        &self,
-        request: pb::FindMessagesRequest,
-    ) -> Result<(Vec<Message>, bool)> {
-        let found = self.call(request).await?;
-        let messages = found.messages.into_iter().map(Message::stored).collect();
-        Ok((messages, found.partial))
-    }
 }

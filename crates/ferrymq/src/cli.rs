@@ -12,6 +12,7 @@ mod replica;
 mod setup;
 pub(crate) mod team;
 mod topics;
+pub(crate) mod traffic;
 pub(crate) mod xa;
 
 use std::path::PathBuf;
@@ -123,7 +124,7 @@ pub(crate) struct GlobalOptions {
     /// Print details on stderr; for mqsc: check the commands without running them
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get, and longer while a message is transferred; mqsc: 30s per command; put --lines, dump, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
+    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get, and longer while a message is transferred; mqsc: 30s per command; put --lines, dump, top, tail, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
     /// Skip confirmation prompts
@@ -191,6 +192,12 @@ pub(crate) enum Command {
     Pub(Box<PublishArgs>),
     /// Subscribe to topics and print the publications
     Sub(Box<SubscribeArgs>),
+    /// Say where a message is and what has happened to it, on all queue managers; exits with status 4 if nothing is known, and 3 if the search is incomplete
+    Find(traffic::FindArgs),
+    /// Watch the depth, rates, age and consumers of queues, on all queue managers or that of -m
+    Top(traffic::TopArgs),
+    /// Watch the puts, gets and failures of a queue with MSGLOG(YES)
+    Tail(traffic::TailArgs),
     /// Inspect, retry and purge dead letters, and manage redelivery
     #[command(subcommand)]
     Dlq(DlqCommand),
@@ -201,7 +208,7 @@ pub(crate) enum Command {
     Move(MoveArgs),
     /// Remove messages from a queue and record each in the message log
     Purge(PurgeArgs),
-    /// List, show and create queues (shortcuts for MQSC)
+    /// List, show, create and delete queues (shortcuts for MQSC)
     #[command(subcommand)]
     Queue(queue::QueueCommand),
     /// List, start and stop channels (shortcuts for MQSC)
@@ -239,7 +246,7 @@ pub(crate) enum Command {
     Cert(CertCommand),
     /// Explain a reason code: 2053, MQRC_Q_FULL, AMQ8147E
     Rc(RcArgs),
-    /// Print every message of every queue as ndjson, without removing any
+    /// Print every message of a queue, or of all queues, as ndjson, without removing any
     Dump(DumpArgs),
     /// Show the message log or the audit log
     #[command(subcommand)]
@@ -313,7 +320,7 @@ pub(crate) enum BackupCommand {
     },
     /// Check a backup's files and stores against its manifest; exits with status 1 if it is damaged, and 3 if it may lack messages
     Verify {
-        /// Directory of the backup
+        /// Directory of the backup, or of the parts of a cluster backup
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
@@ -640,6 +647,14 @@ pub(crate) enum CertCommand {
         #[command(flatten)]
         leaf: LeafArgs,
     },
+    /// Replace a certificate with one that has the same subject, hosts and key, and is valid from now on
+    Renew {
+        /// The certificate
+        file: PathBuf,
+        /// Directory of the CA that issued it, with ca.crt and ca.key
+        #[arg(long, value_name = "DIR", default_value = ".")]
+        dir: PathBuf,
+    },
     /// Add a certificate to the revocation list of its CA, DIR/ca.crl
     Revoke {
         /// The certificate
@@ -679,14 +694,18 @@ pub(crate) struct RcArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DumpArgs {
-    /// All queues, including system queues
-    #[arg(long, required = true)]
+    /// Queue name [default: all queues, including system queues]
+    #[arg(value_parser = parse::queue)]
+    pub(crate) queue: Option<QueueName>,
+    /// All queues, which is the default
+    #[arg(long, conflicts_with = "queue")]
     pub(crate) all: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LogCommand {
-    /// The message log: every move or removal other than a committed get, with id, source, target, reason, user and time
+    /// The message log: dead letters, expiry, the actions of rules and operators, and the traffic of queues with MSGLOG(YES)
+    #[command(name = "messages", alias = "account")]
     Account(AccountArgs),
     /// The audit log of a node: administrative actions, sign-ins, refusals and operators' reads of messages
     Audit(auth::AuditArgs),

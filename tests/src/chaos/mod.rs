@@ -491,7 +491,7 @@ impl Chaos {
 
 async fn dump_of(nodes: &Nodes, number: usize) -> Result<Vec<DumpResponse>, ClientError> {
     let client = Client::connect(&nodes.administrator(number)).await?;
-    let mut dump = client.admin().dump(&format!("QM{number}")).await?;
+    let mut dump = client.admin().dump(&format!("QM{number}"), "").await?;
     let mut items = Vec::new();
     while let Some(item) = dump.next().await? {
         items.push(item);

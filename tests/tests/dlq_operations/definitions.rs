@@ -72,8 +72,8 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
         "no name can match PAY.>",
     );
     assert_has(
-        &node.mqsc("DEFINE QLOCAL(FAILED) DLQSVC(YES)"),
-        "add USAGE(BACKOUT)",
+        &node.mqsc("DEFINE QLOCAL(FAILED) USAGE(XMITQ) DLQSVC(YES)"),
+        "DLQSVC(YES) has no effect",
     );
     let answer = node.mqsc("ALTER QLOCAL(FAILED) USAGE(BACKOUT)");
     assert!(!answer.contains("FMQ8301W"), "{answer}");

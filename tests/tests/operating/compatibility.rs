@@ -62,10 +62,13 @@ fn check_stored_data(fixture: &str, prepare: &str) {
         };
         let state = json(&run(&["cluster", "upgrade", "-o", "json"]));
         assert_eq!(state["awaits_confirmation"], start < 2);
-        // So that releases before 0.3.0 refuse the store.
+        // So that releases before 0.3.0 refuse the store, and after the confirmation 0.3.0 too.
+        let formats = if start < 2 { "34" } else { "56" };
         shell::run(
             &home,
-            "eventually \"od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep '[34]'\"",
+            &format!(
+                "eventually \"od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep '[{formats}]'\""
+            ),
         );
         if start == 1 {
             run(&["cluster", "upgrade", "--confirm"]);
@@ -237,13 +240,15 @@ fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
         refused() { if "${@:2}" >said 2>&1; then false; else grep -F -- "$1" said; fi; }
         policy="DEFINE REDELIVERY('A') BOEXEMPT(YES)"
         start 1 2 3
-        eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "can be taken back"'
+        eventually 'ferrymq cluster health --skip-channels >health && grep "can be taken back" health'
         refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$policy"
         refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e 'DEFINE QUOTA(A)'
-        ferrymq -m QM1 mqsc -e 'DEFINE QLOCAL(SIZED) MAXFSIZE(20)'
+        refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e 'DEFINE QLOCAL(LOGGED) MSGLOG(YES)'
+        ferrymq -m QM1 mqsc -e 'DEFINE QLOCAL(SIZED) MAXFSIZE(20)' -e 'DEFINE QLOCAL(STREAMED) STREAMQ(SIZED)'
         ferrymq -m QM1 mqsc -e 'DEFINE QALIAS(SIDE.DOOR) TARGET(SIZED)' -e "SET AUTHREC PROFILE(SIZED) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(PUT)"
         ferrymq cluster upgrade >listed
         grep -F "QM1: MAXFSIZE(20) of QLOCAL('SIZED') begins to apply" listed
+        grep 'STREAMQ.*STREAMED' listed
         grep "no longer gives GROUP('Applications') .*GET.* on SIDE.DOOR" listed
         kill $! && wait $!
         eventually 'ferrymq cluster upgrade | grep "node3 does not answer"'

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 mod compatibility;
+mod daily;
 mod deployment;
 mod files;
 mod first_hour;
@@ -15,4 +16,7 @@ mod plans;
 mod queue_names;
 pub(crate) mod shell;
 mod signals;
+mod stalls;
 mod startup_scripts;
+mod streaming;
+mod timelines;

@@ -16,7 +16,7 @@ const HELPERS: &str = r#"
     policy() { mqsc "DISPLAY REDELIVERY('*') EFFECTIVE($1)"; }
 "#;
 
-fn run(script: &str) -> String {
+pub(super) fn run(script: &str) -> String {
     shell::run(&Home::new(), &format!("{HELPERS}{script}"))
 }
 
@@ -114,7 +114,7 @@ fn one_queue_manager_runs_on_three_nodes_and_a_new_one_gets_replicas_too() {
     "#;
     let out = run(script);
     assert_has(&out, r#"[["ALONE",1],["MORE",3],["PAY",3]]"#);
-    assert_has(&out, "lost with one disk: ALONE;");
+    assert_has(&out, "lost with one disk: ALONE. ");
     assert_has(&out, r#"["ALONE"]"#);
     assert!(out.ends_with("replicated"), "{out}");
 }

@@ -328,11 +328,8 @@ fn apply_reports_settings_without_effect_and_rights_that_stay() {
         ""
     );
 
-    let file = home.file(
-        "file",
-        format!("{grant})\nDEFINE QLOCAL(PAY) STREAMQ(COPY)"),
-    );
-    let warning = "line 2: FMQ8029W: STREAMQ has no effect";
+    let file = home.file("file", format!("{grant})\nDEFINE QLOCAL(PAY) ACCTQ(ON)"));
+    let warning = "line 2: FMQ8029W: ACCTQ has no effect";
     assert_has(
         &dev.check(&["config", "apply", &file, "--strict"], 2).1,
         warning,

@@ -124,7 +124,7 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
 
         kill -9 ${{pid[3]}}; wait ${{pid[3]}} || rm -r c/node3/data
         eventually "ferrymq cluster health | grep 'QM1 on node3 is not in sync'"
-        eventually "ferrymq cluster health 2>&1 | grep 'the cluster has 2 problems'"
+        eventually "ferrymq cluster health 2>&1 | grep 'the cluster has 3 problems'"
         eventually "ferrymq mqsc -e 'ALTER QMGR DESCR(ELECTED)'"
         cd c/node3
         {rebuild}

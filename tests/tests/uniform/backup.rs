@@ -113,8 +113,8 @@ async fn inv_c1_a_cluster_backup_has_each_moving_message_once_and_its_channels_r
         "QM2 is down",
     );
     assert_has(
-        &check(&nodes.run_line(1, "backup verify cut"), 2).1,
-        "it holds the parts of a cluster backup",
+        &check(&nodes.run_line(1, "backup verify cut"), 0).0,
+        "node node3 of cluster",
     );
     let listed = run(&nodes, "backup list .", 0);
     assert_eq!(
@@ -223,7 +223,7 @@ async fn regression_health_names_stranding_members_and_their_channels_are_repair
         );
         nodes.bring_up(3).await;
         nodes.define(3, "START CHANNEL(UC.QM1)").await;
-        wait_for_problem(&nodes, "QM3 cannot send to member QM1");
+        wait_for_problem(&nodes, "QM3: Channel UC.QM1 to member QM1 is");
         assert_has(&run(&nodes, "cluster repair", 2), "UC.QM1 on QM3: AMQ9526E");
         run(&nodes, "cluster repair --yes", 0);
         exchange(&nodes, "restored").await;
@@ -231,7 +231,7 @@ async fn regression_health_names_stranding_members_and_their_channels_are_repair
     }
 
     nodes.define(1, "STOP CHANNEL(UC.QM2)").await;
-    wait_for_problem(&nodes, "QM1 cannot send to member QM2");
+    wait_for_problem(&nodes, "QM1: Channel UC.QM2 to member QM2 is stopped");
     run(&nodes, "cluster health --skip-channels", 0);
     drop(disk.fill());
     wait_for_problem(&nodes, "QM2 refuses puts");

@@ -1,39 +1,56 @@
 //! What a change of definitions means for failed messages.
 
+use std::sync::OnceLock;
+
 use ferrymq_engine::{Failure, Reply, Request, request};
 use ferrymq_mqsc::{Answer, dead_letter_problem};
-use ferrymq_objects::{Action, ObjectKind, OperatorMessage};
-use ferrymq_scripts::exclusive_model_problem;
+use ferrymq_objects::{Action, ObjectClass, ObjectKind, OperatorMessage};
+use ferrymq_scripts::{Dependants, exclusive_model_problem, missing_targets};
 use ferrymq_types::QueueName;
 
 use super::{Executor, changed_object};
 
 impl Executor<'_> {
-    /// The warning for a backout queue that does not exist.
-    async fn queue_warnings(&self, action: &Action) -> Vec<OperatorMessage> {
+    /// The warnings for what a definition names in vain, and for the dependants of a deleted object.
+    async fn reference_warnings(
+        &self,
+        action: &Action,
+        dependants: &OnceLock<Dependants>,
+    ) -> Vec<OperatorMessage> {
         let objects = self.objects();
-        let mut warnings = Vec::new();
-        if let Some((_, name, attributes)) = action.object()
-            && let Some(target) = attributes.text("BOQNAME")
-            && let Ok(queue) = QueueName::new(target)
-            && !objects.queues.contains_key(&queue)
-            && objects.resolve_for_output(&queue, None).is_err()
-            && matches!(self.is_dynamic(target).await, Ok(None))
-        {
-            let text = format!(
-                "{name}: its backout queue {queue} does not exist, so failed messages cannot go there; define it, or correct BOQNAME."
-            );
-            warnings.push(OperatorMessage::new("FMQ8301W", text));
+        let deleted = action
+            .deleted()
+            .filter(|(kind, _)| kind.class() != ObjectClass::Channel);
+        let mut texts = Vec::from_iter(deleted.and_then(|(kind, name)| {
+            dependants
+                .get_or_init(|| Dependants::of(&objects))
+                .warning(kind.class(), name)
+        }));
+        for target in missing_targets(&objects, action) {
+            let is_dynamic = match &target.queue {
+                Some(queue) => !matches!(self.is_dynamic(queue).await, Ok(None)),
+                None => false,
+            };
+            texts.extend((!is_dynamic).then_some(target.warning));
         }
-        warnings
+        texts
+            .into_iter()
+            .map(|text| OperatorMessage::new("FMQ8301W", text))
+            .collect()
     }
 
     /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets, exclusive `AUTOQ` models and removed dead letters.
-    pub(super) async fn follow_up(&self, action: Option<&Action>, answer: Answer) -> Answer {
+    /// Commands that were made together share `dependants`.
+    pub(super) async fn follow_up(
+        &self,
+        action: Option<&Action>,
+        answer: Answer,
+        dependants: &OnceLock<Dependants>,
+    ) -> Answer {
         let Some(action) = action.filter(|_| answer.is_done()) else {
             return answer;
         };
-        let mut remarks = Box::pin(self.queue_warnings(action)).await;
+        let mut remarks = Box::pin(self.reference_warnings(action, dependants)).await;
         remarks.extend(ferrymq_scripts::authentication_warning(
             &self.objects(),
             action,

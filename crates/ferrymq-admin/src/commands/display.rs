@@ -98,12 +98,14 @@ impl Executor<'_> {
     }
 
     async fn open_queues(&self) -> Result<Vec<OpenObject>, Failure> {
-        let open = self.ask(request::OpenQueues).await?;
-        let shown = open
-            .into_iter()
-            .map(|(connection, name, options)| OpenObject {
+        let mut open = Vec::from_iter(self.ask(request::Handles).await?);
+        // Those who get by name come last.
+        open.sort_by_key(|(_, handle)| handle.options.is_none());
+        let shown = open.into_iter().map(|((connection, ..), handle)| {
+            let options = handle.options.unwrap_or_default();
+            OpenObject {
                 connection: connection.0,
-                name: name.to_string(),
+                name: handle.queue.to_string(),
                 input: match options.input {
                     None => "NO",
                     Some(InputUse::Exclusive) => "EXCL",
@@ -113,7 +115,10 @@ impl Executor<'_> {
                 output: options.output,
                 inquire: options.inquire,
                 set: options.set,
-            });
+                consumer: handle.consumer,
+                owner: handle.owner,
+            }
+        });
         Ok(shown.collect())
     }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use ferrymq_cluster::queue_managers::LocalQueueManager;
-use ferrymq_mqsc::{Answer, dead_letter_problem};
+use ferrymq_mqsc::{Answer, Command, dead_letter_problem};
 use ferrymq_objects::{Definitions, ObjectKind, QueueManager};
+use ferrymq_scripts::Dependants;
 use ferrymq_types::ReasonCode;
 
 use super::{CommandServer, Executor, changed_object};
@@ -22,7 +23,7 @@ pub(crate) struct Proposal {
 pub(crate) fn propose(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
-    text: &str,
+    (text, serviced_queue): (&str, &str),
     who: &str,
     seen: Option<u64>,
 ) -> Result<Proposal, Box<Answer>> {
@@ -31,9 +32,23 @@ pub(crate) fn propose(
     statement.check_against(&local.handle.objects())?;
     let unsupported = || Box::new(Answer::not_supported("a preview of this command"));
     let action = statement.action().ok_or_else(unsupported)?;
-    let (kind, name) = changed_object(&action)
-        .filter(|(kind, _)| matches!(kind, ObjectKind::DeadLetterRule | ObjectKind::Redelivery))
-        .ok_or_else(unsupported)?;
+    let is_of_dead_letters = |(kind, _): &(ObjectKind, &str)| {
+        matches!(kind, ObjectKind::DeadLetterRule | ObjectKind::Redelivery)
+    };
+    let Some((kind, name)) = changed_object(&action).filter(is_of_dead_letters) else {
+        let (definitions, (kind, name)) = (
+            local.handle.objects(),
+            action.deleted().ok_or_else(unsupported)?,
+        );
+        let warning = Dependants::of(&definitions)
+            .warning(kind.class(), name)
+            .unwrap_or_default();
+        return Ok(Proposal {
+            definitions,
+            other_members: Vec::new(),
+            warning,
+        });
+    };
     let executor = Executor {
         server,
         local,
@@ -41,12 +56,24 @@ pub(crate) fn propose(
         asker: None,
         seen: seen.unwrap_or_else(|| server.host().applied()),
     };
-    let command = executor.command(action.clone())?;
+    let service = Command::new("ALTER", "QLOCAL", serviced_queue).set("DLQSVC", "YES");
+    let service = ferrymq_mqsc::parse(service.text())
+        .ok()
+        .filter(|_| !serviced_queue.is_empty());
     let before = server.host().metadata().definitions();
     let mut after = Definitions::clone(&before);
-    after
-        .apply(before.applied_index.saturating_add(1), &command)
-        .map_err(|refused| Box::new(Answer::refused(&refused)))?;
+    for action in service
+        .and_then(|it| it.action())
+        .into_iter()
+        .chain([action.clone()])
+    {
+        after
+            .apply(
+                after.applied_index.saturating_add(1),
+                &executor.command(action)?,
+            )
+            .map_err(|refused| Box::new(Answer::refused(&refused)))?;
+    }
     let me = local.handle.name();
     let gone = || Box::new(Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, me.as_str()));
     let definitions = after.queue_managers.remove(me).ok_or_else(gone)?;

@@ -52,7 +52,33 @@ pub(crate) fn allows_change(
 
 fn all_needed(statement: &Statement, handle: &QueueManagerHandle) -> impl Iterator<Item = Need> {
     let own = (!displays_queues(statement)).then(|| of_queue_manager(Authority::Display));
-    own.into_iter().chain(needed(statement, &handle.objects()))
+    let objects = handle.objects();
+    let all = own.into_iter().chain(needed(statement, &objects));
+    all.chain(needed_to_stream(statement, &objects).into_iter().flatten())
+}
+
+/// A `STREAMQ` reads one queue and writes another, and nobody checks the putter. So whoever sets it must be allowed both.
+fn needed_to_stream(statement: &Statement, objects: &QueueManager) -> Option<[Need; 2]> {
+    let (name, attributes, like) = match statement {
+        Statement::Define {
+            name,
+            attributes,
+            like,
+            ..
+        } => (name, attributes, like.as_deref()),
+        Statement::Alter {
+            name, attributes, ..
+        } => (name, attributes, None),
+        _ => return None,
+    };
+    let target = match attributes.text("STREAMQ") {
+        Some(given) => ferrymq_types::QueueName::new(given).ok()?,
+        None => super::streaming::local(objects, like?)?.stream_queue()?,
+    };
+    Some([
+        (AuthorityObject::Queue, name.clone(), Authority::Browse),
+        (AuthorityObject::Queue, target.to_string(), Authority::Put),
+    ])
 }
 
 fn of_queue_manager(authority: Authority) -> Need {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use ferrymq_cluster::node::Node;
 use ferrymq_cluster::queue_managers::QueueManagers;
 use ferrymq_cluster::replication::Replication;
 use ferrymq_runtime::host::Host;
@@ -37,36 +38,38 @@ pub(crate) struct FailedCommand {
 /// Runs the commands of operators and scripts.
 #[derive(Debug)]
 pub struct CommandServer {
-    security: Arc<Security>,
-    replication: Arc<Replication>,
+    node: Arc<Node>,
     reports: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
     script_turns: Mutex<BTreeMap<QueueManagerName, Arc<Mutex<()>>>>,
 }
 
 impl CommandServer {
-    pub fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
+    pub fn new(node: Arc<Node>) -> Self {
         Self {
-            security,
-            replication,
+            node,
             reports: RwLock::default(),
             script_turns: Mutex::default(),
         }
     }
 
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
     pub fn host(&self) -> &Arc<Host> {
-        self.replication.host()
+        self.node.host()
     }
 
     pub fn security(&self) -> &Arc<Security> {
-        &self.security
+        self.node.security()
     }
 
     pub fn queue_managers(&self) -> &Arc<QueueManagers> {
-        self.replication.queue_managers()
+        self.node.queue_managers()
     }
 
     pub fn replication(&self) -> &Arc<Replication> {
-        &self.replication
+        self.node.replication()
     }
 
     /// Waits until no other stage of a script runs on the queue manager.

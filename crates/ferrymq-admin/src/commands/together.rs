@@ -138,9 +138,11 @@ impl Executor<'_> {
         definitions: Vec<Definition<'_>>,
         rule: &mut FailureRule,
     ) -> Vec<Answer> {
-        let objects = self.objects();
+        let (objects, all) = (self.objects(), self.definitions());
         let disturbs = |d: &Definition<'_>| {
             in_use::needed(&objects, &d.action).is_some()
+                || super::streaming::may_conflict(&objects, &d.action)
+                || self.refusal_of_message_class(&all, &d.action).is_some()
                 || super::order_keys::new_key(&objects, &d.action).is_some()
                 || super::topics::moved_topic(&objects, &d.action).is_some()
         };
@@ -169,6 +171,7 @@ impl Executor<'_> {
             None => true,
         };
         let now = self.objects().attributes.authority_checks;
+        let dependants = std::sync::OnceLock::new();
         let mut answers = Vec::with_capacity(definitions.len());
         for (one, proposed) in definitions.into_iter().zip(proposed) {
             let answer = match proposed {
@@ -182,7 +185,7 @@ impl Executor<'_> {
                 remarks.extend(rights::remarks(core::mem::replace(&mut checks, now), now));
             }
             let answer = answer.with_remarks(&remarks);
-            let answer = self.follow_up(Some(&one.action), answer).await;
+            let answer = self.follow_up(Some(&one.action), answer, &dependants).await;
             note(self.local, self.who, &one.shown, answer.reason);
             rule.note(one.command, answer.reason, &answer.lines, one.later);
             answers.push(answer);

@@ -467,6 +467,7 @@ impl pb::admin_server::Admin for AdminService {
                     connection: local.handle.connect(),
                     page: Vec::new().into_iter(),
                     after: None,
+                    queue: request.queue,
                 };
                 Ok(Response::new(Box::pin(futures::stream::try_unfold(
                     state,
@@ -629,6 +630,8 @@ struct DumpState {
     connection: Connection,
     page: std::vec::IntoIter<DumpItem>,
     after: Option<(ObjectId, Sequence)>,
+    /// Empty for all.
+    queue: String,
 }
 
 impl DumpState {
@@ -652,6 +655,13 @@ impl DumpState {
                 }
             };
             self.after = Some((item.queue.0, item.sequence));
+            let id = item.queue.0;
+            if !(self.queue.is_empty()
+                || ferrymq_types::QueueName::are_same(item.queue.1.as_str(), &self.queue))
+            {
+                self.after = Some((id, Sequence::new(u64::MAX)));
+                continue;
+            }
             // Whoever took one between the page and the read has it.
             if let Some(response) = whole(&self.connection, item).await.map_err(fail)? {
                 return Ok(Some((response, self)));

@@ -336,7 +336,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let proposal = crate::commands::propose(
             &self.0.server,
             &local,
-            &request.command,
+            (&request.command, &request.serviced_queue),
             &who.name,
             request.seen,
         );
@@ -366,9 +366,9 @@ impl pb::dlq_server::Dlq for DlqService {
         request: Request<pb::SearchLogRequest>,
     ) -> Result<Response<pb::SearchLogResponse>, Status> {
         let (who, request, local) = here!(read self, request, search_log, identity);
-        let entries = log::search(local.handle.connect(), request, who.view).await;
-        let entries = entries.map_err(|failure| *status(failure, local.handle.name()))?;
-        Ok(Response::new(pb::SearchLogResponse { entries }))
+        let found = log::search(local.handle.connect(), request, who.view).await;
+        let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
+        Ok(Response::new(found))
     }
 
     async fn list_rule_hits(

@@ -22,6 +22,7 @@ use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode, Timestamp};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
+use crate::problems;
 use crate::services::admin::{AdminService, Place};
 
 const DELAYS_MAX: u32 = 12;
@@ -51,14 +52,25 @@ impl MonitorService {
         };
         let (connection, objects) = (local.handle.connect(), local.handle.objects());
         let fail = |failure| *status(failure, local.handle.name());
-        Ok(Response::new(pb::GetStatusResponse {
-            queues: queues(&connection, &objects, &request.queue_prefix)
+        let beginning = request.queue_prefix.clone();
+        let statistics = connection.ask(request::QueueStatistics { beginning }).await;
+        let (statistics, mut status) =
+            (statistics.map_err(fail)?, pb::GetStatusResponse::default());
+        if request.with_problems && request.queue_prefix.is_empty() {
+            let all = problems::of_queue_manager(&local, &statistics)
                 .await
-                .map_err(fail)?,
-            channels: channels(&connection, &objects, &local)
+                .map_err(fail)?;
+            status.problems = Some(pb::Problems { all });
+        }
+        if !request.without_lists {
+            status.connection_name = self.0.server.host().client_address();
+            let queues = queues(&connection, &objects, &statistics, &request.queue_prefix).await;
+            status.queues = queues.map_err(fail)?;
+            status.channels = channels(&connection, &objects, &local)
                 .await
-                .map_err(fail)?,
-        }))
+                .map_err(fail)?;
+        }
+        Ok(Response::new(status))
     }
 
     async fn of_node(&self, member: &Member) -> Result<MonitorClient<Channel>, Status> {
@@ -82,6 +94,11 @@ impl Monitor for MonitorService {
             let status = response.get_mut();
             status.queues.retain(|queue| view.shows(&queue.name));
             status.channels.clear();
+            if let Some(problems) = &mut status.problems {
+                problems
+                    .all
+                    .retain(|it| it.channel.is_empty() && view.shows(&it.queue));
+            }
         }
         Ok(response)
     }
@@ -154,7 +171,7 @@ impl Monitor for MonitorService {
         self.0.admit(&request)?;
         let (host, name) = (self.0.server.host(), request.into_inner().node);
         if name.is_empty() || name == host.config().node.name {
-            return Ok(Response::new(details::node(host)));
+            return Ok(Response::new(details::node(self.0.server.node())));
         }
         let mut members = host.metadata().nodes().into_iter();
         let member = members.find(|member| member.name == name).ok_or_else(|| {
@@ -207,13 +224,9 @@ impl Monitor for MonitorService {
 async fn queues(
     connection: &Connection,
     objects: &QueueManager,
+    statistics: &BTreeMap<QueueName, QueueStatistics>,
     prefix: &str,
 ) -> Result<Vec<pb::QueueSummary>, Failure> {
-    let statistics = connection
-        .ask(request::QueueStatistics {
-            beginning: prefix.to_owned(),
-        })
-        .await?;
     let dynamic = connection.ask(request::DynamicQueues).await?;
     let dynamic: BTreeMap<_, _> = dynamic
         .into_iter()
@@ -279,6 +292,7 @@ fn queue_summary(
         puts: statistics.puts,
         gets: statistics.gets,
         faulted: statistics.faulted,
+        bytes: statistics.bytes,
         ..definition
     }
 }

@@ -126,6 +126,7 @@ impl PlacementService {
         let request = pb::GetStatusRequest {
             queue_manager: name.to_string(),
             queue_prefix: prefix.to_owned(),
+            ..Default::default()
         };
         let monitor = MonitorService(self.anywhere());
         match tokio::time::timeout(ANSWER_WAIT, Box::pin(monitor.status(request))).await {

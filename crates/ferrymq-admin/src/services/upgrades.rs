@@ -19,20 +19,34 @@ impl UpgradesService {
     }
 }
 
-/// The `MAXFSIZE` values that an earlier release stored without effect.
-fn dormant_limits(objects: &QueueManager) -> Vec<String> {
-    let sentence = |queue: &Queue| {
-        let max = match queue {
-            Queue::Local(local) => local.max_megabytes(),
-            Queue::Model(model) => model.template.max_megabytes(),
-            Queue::Remote(_) | Queue::Alias(_) => None,
-        }?;
-        let object = format!("{}({})", queue.kind(), quote(queue.base().name.as_str()));
-        Some(format!(
-            "MAXFSIZE({max}) of {object} begins to apply, so puts fail with 2056 at {max} MB; to remove it, run ALTER {object} MAXFSIZE(DEFAULT)"
-        ))
+/// The values of `MAXFSIZE` and `STREAMQ` that an earlier release stored without effect.
+fn dormant_settings(objects: &QueueManager) -> Vec<String> {
+    let sentences = |queue: &Queue| {
+        let local = match queue {
+            Queue::Local(local) => local,
+            Queue::Model(model) => &model.template,
+            Queue::Remote(_) | Queue::Alias(_) => return None,
+        };
+        let object = || format!("{}({})", queue.kind(), quote(queue.base().name.as_str()));
+        let limit = local.max_megabytes().map(|max| format!(
+            "MAXFSIZE({max}) of {0} begins to apply, so puts fail with 2056 at {max} MB; to remove it, run ALTER {0} MAXFSIZE(DEFAULT)", object()
+        ));
+        let refusals = if local.must_duplicate() {
+            ", and puts fail if that queue refuses the copy"
+        } else {
+            ""
+        };
+        let stream = local.stream_queue().map(|target| format!(
+            "STREAMQ({target}) of {0} begins to apply, so each message is copied{refusals}; to remove it, run ALTER {0} STREAMQ(' ')", object()
+        ));
+        Some(limit.into_iter().chain(stream))
     };
-    objects.queues.values().filter_map(sentence).collect()
+    objects
+        .queues
+        .values()
+        .filter_map(sentences)
+        .flatten()
+        .collect()
 }
 
 /// What `list` finds on each queue manager, until the upgrade is confirmed.
@@ -66,7 +80,7 @@ impl pb::upgrades_server::Upgrades for UpgradesService {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             awaits_confirmation: metadata.awaits_confirmation(),
             obstacles,
-            changes: before_confirmation(&metadata.definitions(), dormant_limits),
+            changes: before_confirmation(&metadata.definitions(), dormant_settings),
             lost_access: before_confirmation(&metadata.definitions(), narrowed_grants),
             command_version: metadata.definitions().command_version,
         }))

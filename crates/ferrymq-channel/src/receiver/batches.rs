@@ -120,6 +120,7 @@ impl ReceiverMca {
             self.protocol_error(text, effects);
         } else if self.tally_fast(now, effects) {
             self.counters.fast_messages = self.counters.fast_messages.saturating_add(1);
+            self.counters.messages = self.counters.messages.saturating_add(1);
             self.take_in(now, &mut routed);
             self.pending.push(Work::Fast(routed));
             self.advance(now, effects);
@@ -128,7 +129,6 @@ impl ReceiverMca {
 
     fn take_in(&mut self, now: Timestamp, routed: &mut RoutedMessage) {
         let bytes = u64::try_from(routed.message.data_length()).unwrap_or(u64::MAX);
-        self.counters.messages = self.counters.messages.saturating_add(1);
         self.counters.bytes_received = self.counters.bytes_received.saturating_add(bytes);
         self.last_message = Some(now);
         self.readdress(routed);
@@ -386,6 +386,7 @@ impl ReceiverMca {
             self.last_committed = done.confirmed.last_number;
             self.last_batch = done.confirmed.batch;
             self.counters.batches = self.counters.batches.saturating_add(1);
+            self.counters.messages = self.counters.messages.saturating_add(done.messages.into());
             send(ReceiverFrame::BatchConfirmed(done.confirmed), effects);
         }
         self.send_refusal(now, effects);

@@ -247,12 +247,20 @@ impl ReceiverMca {
             d.routed.message.descriptor.message_id,
             d.retries_left == retries,
         );
+        let queue = d.routed.remote_queue.clone();
         d.retries_left = d.retries_left.saturating_sub(1);
         d.step = Step::RetryWait;
         self.counters
             .count_undelivered(UndeliveredAction::Retried, reason);
         if is_first {
-            self.report(Event::MessageRetry { message_id, reason }, effects);
+            self.report(
+                Event::MessageRetry {
+                    queue,
+                    message_id,
+                    reason,
+                },
+                effects,
+            );
         }
         self.set_state(ChannelState::Paused, effects);
         let at = now.saturating_add(self.config.channel.message_retry_interval);

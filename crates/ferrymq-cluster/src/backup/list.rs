@@ -43,7 +43,7 @@ pub fn list_backups(directory: &Path) -> Result<Vec<ListedBackup>, BackupError> 
 }
 
 /// The parts of a cluster backup. A directory that cannot be read, such as `lost+found`, has none.
-pub(super) fn parts_in(directory: &Path) -> impl Iterator<Item = PathBuf> {
+pub fn parts_in(directory: &Path) -> impl Iterator<Item = PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .map(|entry| entry.path())

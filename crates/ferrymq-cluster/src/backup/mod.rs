@@ -29,7 +29,7 @@ pub use create::create;
 pub use cut::Cut;
 pub use freshness::Freshness;
 pub use last::LastBackups;
-pub use list::{ListedBackup, list_backups};
+pub use list::{ListedBackup, list_backups, parts_in};
 pub use manifest::{BackupFile, BackupStore, Manifest};
 pub use participant::{BackupResults, join};
 pub use restore::{BackupReport, restore_backup, verify_backup};

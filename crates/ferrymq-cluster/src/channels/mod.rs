@@ -107,6 +107,17 @@ pub struct Instance {
     history: History,
 }
 
+impl Instance {
+    /// Of a paused receiver: the queue that refuses its message, and why.
+    pub fn refusal(&self) -> Option<(&str, ferrymq_types::ReasonCode)> {
+        match &self.fault.as_ref()?.event {
+            Event::MessageRetry { queue, reason, .. } => Some((queue.as_str(), *reason)),
+            _ => None,
+        }
+        .filter(|_| self.mca.state == ChannelState::Paused)
+    }
+}
+
 #[derive(Debug)]
 struct Inner<M> {
     machine: M,

@@ -17,7 +17,7 @@ const GROUPS: [(&str, &str); 10] = [
     ),
     (
         "Status and listings",
-        "Statistics Status Dump Account Dead Jobs Alerts Rows DynamicQueues OpenQueues Uncommitted MoveCounts DurableQueues",
+        "Statistics Status Dump Account Dead Jobs Alerts Rows DynamicQueues OpenQueues Handles LogExtent IdsEnding Uncommitted MoveCounts DurableQueues",
     ),
     (
         "Subscriptions and topics",

@@ -281,6 +281,13 @@ fn listings(rig: &mut Rig) {
         request::Alerts.into(),
         request::DynamicQueues.into(),
         request::OpenQueues.into(),
+        request::Handles.into(),
+        request::LogExtent.into(),
+        request::IdsEnding {
+            ending: ABSENT.as_bytes().to_vec(),
+            limit: 10,
+        }
+        .into(),
         request::TopicStatus.into(),
         request::Uncommitted.into(),
         request::MoveCounts.into(),

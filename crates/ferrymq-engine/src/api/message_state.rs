@@ -11,6 +11,8 @@ pub struct MessageState {
     pub due: Option<Timestamp>,
     /// Why it last failed on this queue; empty if that is not known.
     pub last_cause: String,
+    /// Who has locked it; otherwise empty.
+    pub holder: String,
     pub(crate) state: State,
     pub(crate) is_dead: bool,
 }

@@ -33,7 +33,7 @@ pub use effect::{
     ReceiverState, Ruling, SenderState, Transmission,
 };
 pub use ferrymq_objects::status::{
-    ConnectionId, PublisherStatus, QueueStatistics, SubscriptionStatus, TopicStatus,
+    ConnectionId, ConsumerStatus, PublisherStatus, QueueStatistics, SubscriptionStatus, TopicStatus,
 };
 pub use homes::HomeUse;
 pub use input::{
@@ -57,7 +57,8 @@ pub use request::{Ask, Request};
 pub use scoped_id::ScopedId;
 pub(crate) use scoped_id::{id_range, with_destination};
 pub use statistics::{
-    DeadGroup, DeadGroupPlace, DeadLetterStatistics, DeadQueueStatistics, LogCategory, RaisedAlert,
+    DeadGroup, DeadGroupPlace, DeadLetterStatistics, DeadQueueStatistics, HandleKey, HandleStatus,
+    LogCategory, LogExtent, RaisedAlert,
 };
 pub(crate) use step::{Answer, Step};
 pub use survey::{Consequence, RuleHits, Survey};

@@ -104,6 +104,8 @@ pub enum Reply {
     DynamicQueues(BTreeMap<QueueName, LocalQueue>),
     /// Handles and their options. A local queue has its own name, any other the name that was used.
     OpenQueues(Vec<(ConnectionId, QueueName, OpenOptions)>),
+    /// Handles and consumers.
+    Handles(BTreeMap<super::HandleKey, super::HandleStatus>),
     /// Subscriptions, open topics and retained publications.
     Topics(Box<TopicStatus>),
     /// Each queue with its subscription, whose texts are cut at 256 bytes.
@@ -120,6 +122,10 @@ pub enum Reply {
     Dump(Vec<DumpItem>),
     /// A page of the message log. Empty after the last.
     Account(Vec<Arc<AccountEntry>>),
+    /// How far the message log reaches.
+    LogExtent(super::LogExtent),
+    /// Ids of messages, each once.
+    MessageIds(Vec<ferrymq_types::MessageId>),
     /// The positions that one step of a search has found.
     Listed(Listed),
     /// The queues that may hold such a message, and where the search continues.

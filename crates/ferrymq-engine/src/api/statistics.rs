@@ -8,6 +8,8 @@ use ferrymq_types::{
     AccountReason, ObjectId, QueueName, ReasonCode, Sequence, Subscriber, Timestamp,
 };
 
+use super::{ConnectionId, ConsumerStatus, HandleId, OpenOptions};
+
 /// Numbers for monitoring, since the queue manager started.
 #[derive(Debug, Clone)]
 pub struct DeadLetterStatistics {
@@ -49,6 +51,35 @@ pub struct LogCategory {
     pub entries: usize,
     /// The time of the oldest.
     pub oldest: Timestamp,
+}
+
+/// How far the message log reaches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogExtent {
+    /// The number of the newest entry.
+    pub last: u64,
+    /// The number of the newest entry that was recovered. Higher numbers belong to this run.
+    pub recovered: u64,
+    /// Older entries may have been evicted; `None` if the log has never been full. Traffic does not count.
+    pub complete_since: Option<Timestamp>,
+    /// The time of the oldest entry of traffic.
+    pub traffic_since: Option<Timestamp>,
+}
+
+/// A consumer or an open queue: its connection, its handle unless it gets by name, and its local queue or zero.
+pub type HandleKey = (ConnectionId, Option<HandleId>, ObjectId);
+
+/// An open queue, or a queue from which a connection gets without a handle.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HandleStatus {
+    /// A local queue has its own name, any other the name that was used.
+    pub queue: QueueName,
+    /// `None` without a handle.
+    pub options: Option<OpenOptions>,
+    /// `None` unless it gets messages.
+    pub consumer: Option<ConsumerStatus>,
+    /// The user and the application of a consumer without a handle, which may have no session that names them.
+    pub owner: Option<(String, String)>,
 }
 
 impl DeadLetterStatistics {

@@ -10,6 +10,7 @@ use ferrymq_selector::Selector;
 use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence};
 
 use super::Connections;
+use super::consumers::Consumption;
 use super::context::MessageContext;
 use super::logical::Grouping;
 use crate::api::{
@@ -42,6 +43,7 @@ pub(crate) struct Handle {
     selector: Option<Arc<Selector>>,
     /// Where its messages go, if a cluster has a choice.
     pub(crate) bound: Option<Bound>,
+    pub(crate) consumption: Consumption,
 }
 
 impl Handle {
@@ -308,6 +310,7 @@ impl Connections {
             saved_context: None,
             selector,
             bound,
+            consumption: Consumption::default(),
         };
         self.handles.insert(key, open);
     }

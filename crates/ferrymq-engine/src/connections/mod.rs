@@ -5,18 +5,21 @@
 //! - A handle locks at most one message: the one under its cursor.
 //! - Nothing here survives a restart.
 
+mod consumers;
 mod context;
 mod handles;
 mod logical;
 mod ownership;
 
-use ferrymq_types::ObjectId;
+use ferrymq_types::{ObjectId, Sequence};
 
 use crate::api::{ConnectionId, HandleId};
 use crate::journal::Producer;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Rest};
+use consumers::Consumption;
 use handles::Handle;
 
+pub(crate) use consumers::Taker;
 pub(crate) use context::{MessageContext, check_open};
 pub(crate) use handles::{Access, Bound, BrowseLock};
 pub(crate) use logical::{BrowseMove, GroupMove};
@@ -35,6 +38,10 @@ pub(crate) struct Connections {
     client_ids: BTreeMap<ConnectionId, String>,
     /// Connections whose puts to a full queue may go to another member.
     overflowing: BTreeSet<ConnectionId>,
+    /// What each connection has got without a handle.
+    named_gets: BTreeMap<ConnectionId, Vec<(ObjectId, Consumption)>>,
+    /// The channel and the sending queue manager of each receiver, as the message log names them.
+    receivers: BTreeMap<ConnectionId, String>,
     last_handle: u64,
 }
 
@@ -104,6 +111,44 @@ impl Connections {
         self.inspectors.remove(&connection);
         self.overflowing.remove(&connection);
         self.client_ids.remove(&connection);
+        self.named_gets.remove(&connection);
+        self.receivers.remove(&connection);
+    }
+
+    pub(crate) fn name_receiver(&mut self, connection: ConnectionId, name: String) {
+        self.receivers.insert(connection, name);
+    }
+
+    /// A receiving channel, or the user with the application in parentheses.
+    pub(crate) fn actor(&self, connection: ConnectionId) -> String {
+        if let Some(receiver) = self.receivers.get(&connection) {
+            return receiver.clone();
+        }
+        let user = self.user(connection).unwrap_or_default();
+        actor(user, self.application(connection).unwrap_or_default())
+    }
+
+    /// The handles from a place on.
+    pub(crate) fn handles_in(
+        &self,
+        rest: Rest<(ConnectionId, HandleId)>,
+    ) -> impl Iterator<Item = (&(ConnectionId, HandleId), &Handle)> {
+        self.handles.range(rest)
+    }
+
+    /// The connections that have got by name, from a place on.
+    pub(crate) fn named_gets_in(
+        &self,
+        rest: Rest<ConnectionId>,
+    ) -> impl Iterator<Item = (&ConnectionId, &Vec<(ObjectId, Consumption)>)> {
+        self.named_gets.range(rest)
+    }
+
+    /// The connection whose browse has locked a message.
+    pub(crate) fn browser_of(&self, sequence: Sequence) -> Option<ConnectionId> {
+        let mut all = self.handles.iter();
+        let ((connection, _), _) = all.find(|(_, open)| open.locked == Some(sequence))?;
+        Some(*connection)
     }
 
     /// Who has a message in hand, for the record.
@@ -113,5 +158,14 @@ impl Connections {
             Some(application) => format!("{application} (connection {})", connection.0),
             None => format!("connection {}", connection.0),
         }
+    }
+}
+
+/// A user with its application in parentheses. Either may be empty.
+pub(crate) fn actor(user: &str, application: &str) -> String {
+    match (user, application) {
+        ("", "") => "an unnamed application".to_owned(),
+        ("", only) | (only, "") => only.to_owned(),
+        _ => [user, " (", application, ")"].concat(),
     }
 }

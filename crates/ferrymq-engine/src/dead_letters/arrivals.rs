@@ -159,6 +159,7 @@ impl DeadLetters {
             detail: Detail {
                 subscription: Some(dead.subscriber().map(Subscriber::label).unwrap_or_default()),
                 ..Detail::of_dead_letter(descriptor.persistence)
+                    .caused_by(dead.cause().unwrap_or_default())
             },
         };
         self.dead_arrivals.uncommitted.insert(sequence, note);

@@ -396,7 +396,7 @@ impl DeadLetters {
         match qmgr.usage_of(queue) {
             Usage::DeadLetter => Some(Attended::Dead),
             Usage::Poison => Some(Attended::Poison),
-            Usage::Backout if queue.dead_letter_service => Some(Attended::Dead),
+            Usage::Normal | Usage::Backout if queue.dead_letter_service => Some(Attended::Dead),
             Usage::Normal | Usage::Transmission | Usage::Backout | Usage::Expiry => None,
         }
     }

@@ -57,9 +57,13 @@ impl DeadLetters {
             };
             return Some((consequence, None));
         }
+        let definition = match proposed.queues.get(q.name()) {
+            Some(ferrymq_objects::Queue::Local(defined)) => defined,
+            _ => q.definition()?,
+        };
         let basis = Basis {
             rules: &proposal.rules,
-            attended: Self::attendance(proposed, q.definition()?),
+            attended: Self::attendance(proposed, definition),
             policies: Some(proposed),
         };
         let after = Self::judge_by(basis, catalog, queues, q.id(), stored, now);

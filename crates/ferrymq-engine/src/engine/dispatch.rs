@@ -340,6 +340,7 @@ impl Engine {
                 at_once(Reply::BranchCounts(self.transactions.branches().counts()))
             }
             Request::Account(it) => Ok(self.journal.account_page(it.after, it.since, it.limit)),
+            Request::LogExtent(_) => at_once(Reply::LogExtent(self.journal.log_extent())),
             Request::ListMessages(it) => {
                 status_handler!(self).examine(&it.0.queue, |q| Reply::Listed(q.list(&it.0)))
             }
@@ -480,6 +481,8 @@ impl Engine {
             }
             Request::DynamicQueues(_) => return list(Query::DynamicQueues(Pass::default())),
             Request::OpenQueues(_) => return list(Query::OpenQueues(Pass::default())),
+            Request::Handles(_) => return list(Query::Handles(Pass::default())),
+            Request::IdsEnding(it) => return list(Query::IdsEnding(it, Pass::default())),
             Request::TopicStatus(_) => return list(Query::Topics(Pass::default())),
             Request::DurableQueues(_) => return list(Query::DurableQueues(Pass::default())),
             Request::Uncommitted(_) => return list(Query::Uncommitted(Pass::default())),

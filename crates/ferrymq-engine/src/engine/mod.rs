@@ -205,6 +205,16 @@ impl Engine {
         self.journal.free_spares();
     }
 
+    /// How many non-persistent messages each queue holds, apart from temporary queues and those with none.
+    pub fn non_persistent_depths(
+        &self,
+    ) -> impl Iterator<Item = (&ferrymq_objects::LocalQueue, u64)> {
+        self.queues.iter().filter_map(|q| {
+            let (definition, depth) = (q.definition()?, q.non_persistent_depth());
+            (depth > 0 && !definition.definition_type.is_temporary()).then_some((definition, depth))
+        })
+    }
+
     /// Refuses puts with 2051 from now on. Messages can still be got, moved and sent.
     pub const fn refuse_new_messages(&mut self) {
         self.catalog.drain();
@@ -216,6 +226,9 @@ impl Engine {
         self.catalog.raise_command_version(version);
         if version >= ferrymq_objects::Command::VERSION_OF_BYTE_LIMITS {
             self.queues.limit_bytes();
+        }
+        if version >= ferrymq_objects::Command::VERSION_OF_STORE_REVISION_2 {
+            self.journal.enable_revision_2();
         }
     }
 

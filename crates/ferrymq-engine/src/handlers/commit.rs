@@ -14,6 +14,7 @@ use crate::entry::{Entry, ROW_BYTES, new_entry};
 use crate::handlers::availability::availability_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::Report;
+use crate::handlers::traffic::traffic_handler;
 use crate::queues::{Cause, Watched};
 use crate::topics::Topics;
 use crate::transactions::{PendingTrigger, UnitOfWork};
@@ -124,7 +125,8 @@ impl CommitHandler<'_> {
             self.bodies
                 .changes_of_removal(*queue, *sequence, entry, &mut changes);
         }
-        let mut notes = unit.notes;
+        let mut notes = std::mem::take(&mut unit.notes);
+        traffic_handler!(self).add_commit(self.connections, &unit, &mut notes);
         self.queues.label_notes(self.catalog, &mut notes);
         let entries = self.journal.account_entries(step.now, notes, &mut changes);
         let outcome = match record {
@@ -152,6 +154,8 @@ impl CommitHandler<'_> {
                 after = after.max(removed.entry.position);
             }
             self.queues.watch(self.catalog, locked.queue, Watched::Left);
+            self.connections
+                .count_settled(locked.taker, locked.queue, step.now, true);
             self.queues.changed(locked.queue, position);
         }
         for (queue, sequence, _) in replaced {

@@ -11,13 +11,14 @@ use super::handler;
 use crate::api::{
     ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step, envelope_bytes,
 };
-use crate::connections::QueueUse;
+use crate::connections::{QueueUse, Taker};
 use crate::entry::{DELETE_BYTES, Entry, row_of};
 use crate::handlers::availability::availability_handler;
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::routing::{Report, report_bytes_max, routing_handler};
+use crate::handlers::traffic::traffic_handler;
 use crate::queues::{Cause, Reach, Watched};
 use crate::requests::{Pending, PendingGet, Walk, Walked, report_walk};
 use crate::work::BTreeSet;
@@ -503,11 +504,16 @@ impl GetHandler<'_> {
         let mut after = entry.position;
         let report = self.delivery_report(step, queue, &found.message);
         let original = (&*found.message, entry);
+        let taker = Taker {
+            connection: p.connection,
+            handle: p.get.source.handle(),
+            since: step.now,
+        };
         match p.get.syncpoint_of(entry) {
             None if report.is_some() => {
                 let unit = self.transactions.begin_own(p.connection);
                 self.queues.hide(queue, sequence, State::Locked);
-                self.lock_in_unit(unit, (queue, sequence), None, report, original);
+                self.lock_in_unit((unit, taker), (queue, sequence), None, report, original);
                 after =
                     after.max(commit_handler!(self).commit_unit(step, unit, CommitRecord::Nothing));
             }
@@ -515,9 +521,13 @@ impl GetHandler<'_> {
                 let mut changes = Vec::new();
                 self.bodies
                     .changes_of_removal(queue, sequence, entry, &mut changes);
+                let who = || self.connections.actor(p.connection);
+                let mut notes = Vec::from_iter(traffic_handler!(self).got((queue, sequence), who));
+                self.queues.label_notes(self.catalog, &mut notes);
                 message_handler!(self).remove(queue, sequence);
                 self.queues.watch(self.catalog, queue, Watched::Left);
-                let position = self.journal.write_any(step, changes);
+                self.connections.count_settled(taker, queue, step.now, true);
+                let position = self.journal.write_logged(step, changes, notes);
                 self.queues.changed(queue, position);
                 after = after.max(position);
             }
@@ -553,7 +563,7 @@ impl GetHandler<'_> {
                     ),
                     None => found.row,
                 };
-                self.lock_in_unit(unit, (queue, sequence), row, report, original);
+                self.lock_in_unit((unit, taker), (queue, sequence), row, report, original);
             }
         }
         let descriptor = &found.message.descriptor;
@@ -607,7 +617,7 @@ impl GetHandler<'_> {
     /// A message that was got belongs to a unit of work, and so does the report of it.
     fn lock_in_unit(
         &mut self,
-        unit: UnitOfWorkId,
+        (unit, taker): (UnitOfWorkId, Taker),
         (queue, sequence): (ObjectId, Sequence),
         row: Option<Box<MessageRow>>,
         report: Option<Report>,
@@ -624,6 +634,6 @@ impl GetHandler<'_> {
             None => None,
         };
         self.transactions
-            .add_get(self.queues, unit, queue, sequence, row, pending);
+            .add_get(self.queues, (unit, taker), queue, sequence, row, pending);
     }
 }

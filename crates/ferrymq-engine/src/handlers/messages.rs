@@ -11,6 +11,7 @@ use crate::api::{State, Step};
 use crate::bodies::{is_same_body, memory_bytes};
 use crate::entry::{Entry, ROW_BYTES, new_entry};
 use crate::handlers::availability::availability_handler;
+use crate::handlers::traffic::traffic_handler;
 use crate::jobs::Fate;
 use crate::journal::{Detail, Note};
 use crate::limits::CHANGES_PER_WRITE_SET;
@@ -164,12 +165,10 @@ impl MessageHandler<'_> {
             }
         }
         self.queues.label_notes(self.catalog, &mut notes);
-        let entries = self.journal.account_entries(step.now, notes, &mut changes);
-        let position = self.journal.write_any(step, changes);
+        let position = self.journal.write_logged(step, changes, notes);
         for &(queue, _) in messages {
             self.queues.changed(queue, position);
         }
-        self.journal.account_written(step, entries, position);
         position
     }
 
@@ -187,7 +186,10 @@ impl MessageHandler<'_> {
         let mut changes = Vec::new();
         self.queues
             .store(queue, sequence, &entry, &message, &mut changes);
-        let position = self.journal.write_any(step, changes).max(after);
+        let who = || self.catalog.myself();
+        let note = traffic_handler!(self).put(queue, (&entry, Some(&message)), who);
+        let position = (self.journal).write_logged(step, changes, Vec::from_iter(note));
+        let position = position.max(after);
         self.queues.count_put(queue, step.now);
         self.insert_shown(queue, sequence, entry, Arc::new(message), position);
         position

@@ -32,6 +32,7 @@ pub(crate) mod routing;
 pub(crate) mod sender;
 pub(crate) mod status;
 pub(crate) mod subscriptions;
+pub(crate) mod traffic;
 pub(crate) mod transmit;
 pub(crate) mod triggers;
 

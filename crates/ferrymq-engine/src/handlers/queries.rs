@@ -99,6 +99,11 @@ impl QueryHandler<'_> {
             Query::OpenQueues(Pass { mark, found }) => {
                 self.connections.open_queues(queues, mark, found)
             }
+            Query::Handles(Pass { mark, found }) => status.handles(step.now, mark, found),
+            Query::IdsEnding(wanted, Pass { mark, found }) => {
+                *position = self.journal.position();
+                queues.ids_ending(wanted, mark, found)
+            }
             Query::Uncommitted(Pass { mark, found }) => self.transactions.uncommitted(mark, found),
             Query::Topics(Pass { mark, found }) => {
                 self.topics.topic_status(queues, mark, found, position)
@@ -137,6 +142,8 @@ impl QueryHandler<'_> {
             Query::Statistics(_, pass) => Reply::Queues(pass.found),
             Query::DynamicQueues(pass) => Reply::DynamicQueues(pass.found),
             Query::OpenQueues(pass) => Reply::OpenQueues(pass.found),
+            Query::Handles(pass) => Reply::Handles(pass.found),
+            Query::IdsEnding(_, pass) => Reply::MessageIds(pass.found),
             Query::Uncommitted(pass) => Reply::Uncommitted(pass.found.into_inner()),
             Query::Topics(pass) => Reply::Topics(pass.found),
             Query::Dump(_, pass) => Reply::Dump(pass.found),

@@ -39,6 +39,8 @@ impl ReceiverHandler<'_> {
                 self.channels.supersede(older);
             }
         }
+        let name = format!("channel {} from {}", key.0, bind.sender_name);
+        self.connections.name_receiver(connection, name);
         self.channels.bind(
             self.journal,
             step,
@@ -148,10 +150,7 @@ impl ReceiverHandler<'_> {
                 self.transactions.note(id, note);
             }
             None => {
-                let entries = self
-                    .journal
-                    .account_entries(step.now, vec![note], &mut Vec::new());
-                self.journal.account_written(step, entries, Position::ZERO);
+                self.journal.write_logged(step, Vec::new(), vec![note]);
             }
         }
         Ok((Position::ZERO, Reply::Done))

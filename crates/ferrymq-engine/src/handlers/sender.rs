@@ -9,6 +9,7 @@ use crate::api::{Answer, ConnectionId, Failure, Reply, RequestId, Resolution, St
 use crate::channels::Settled;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::messages::message_handler;
+use crate::handlers::traffic::traffic_handler;
 use crate::queues::{Cause, ChannelCause, Watched};
 use crate::requests::{Pending, SenderGet};
 use crate::work::BTreeSet;
@@ -151,12 +152,17 @@ impl SenderHandler<'_> {
                     .changes_of_removal(queue, *sequence, &entry, &mut changes);
             }
         }
+        let (traffic, who) = (traffic_handler!(self), || format!("channel {channel}"));
+        let notes = gone.iter().filter_map(|at| traffic.got((queue, *at), who));
+        let notes = notes.collect();
+        let entries = self.journal.account_entries(step.now, notes, &mut changes);
         let position = if changed {
             self.channels
                 .write_sender(self.journal, step, channel, changes)
         } else {
             Position::ZERO
         };
+        self.journal.account_written(step, entries, position);
         for sequence in gone {
             message_handler!(self).remove(queue, sequence);
             self.queues.watch(self.catalog, queue, Watched::Left);

@@ -1,17 +1,18 @@
-//! The account: what left a queue by another way than a committed get (invariant V2).
+//! The message log: what left a queue by another way than a committed get (invariant V2), and the traffic of queues with `MSGLOG(YES)`.
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AccountEntry, AccountReason, Change, MessageId, Persistence, Position, QueueName, Timestamp,
+    AccountEntry, AccountReason, Change, CorrelationId, MessageId, Persistence, Position,
+    QueueName, Timestamp,
 };
 
 use super::Journal;
-use crate::api::{Event, LogCategory, REMOVED_QUEUE, Reply, Step};
+use crate::api::{Event, LogCategory, LogExtent, REMOVED_QUEUE, Reply, Step};
 use crate::catalog::Catalog;
 use crate::limits::CHANGES_PER_WRITE_SET;
-use crate::work::{BTreeMap, BTreeSet, VecDeque};
+use crate::work::{BTreeMap, BTreeSet, VecDeque, counted};
 
 #[derive(Debug)]
 struct Accounted {
@@ -26,6 +27,12 @@ pub(crate) const IMPORTED: &str = "imported";
 /// The detail of the entry of a dead letter that a retry has published.
 pub(crate) const PUBLISHED: &str = "published";
 
+/// The category that has a limit of its own, so that it cannot evict the entries that an undo needs.
+const TRAFFIC: &str = "traffic";
+
+/// The most bytes that an entry keeps of a cause.
+const CAUSE_BYTES_MAX: usize = 200;
+
 /// A full log drops the oldest entry of its largest category, so a flood of one kind cannot evict the others.
 fn category(entry: &AccountEntry) -> &'static str {
     use AccountReason as R;
@@ -33,6 +40,7 @@ fn category(entry: &AccountEntry) -> &'static str {
         _ if entry.operation.is_some() => "operations",
         R::Expired | R::Lapsed => "expiry",
         R::Cleared => "clearing",
+        R::Put | R::Got | R::Failed => TRAFFIC,
         R::Moved | R::Restored => "operations",
         R::DeadLettered(_)
         | R::BackedOut
@@ -54,9 +62,15 @@ pub(crate) struct Account {
     /// The numbers of each category, in ascending order.
     categories: BTreeMap<&'static str, VecDeque<u64>>,
     entries: BTreeMap<u64, Accounted>,
+    /// The entries of [`TRAFFIC`], in ascending order. They are in neither of the above.
+    traffic: VecDeque<Accounted>,
     /// The numbers of the entries of imports, by message.
     imports: BTreeSet<(MessageId, u64)>,
     last: u64,
+    /// The last number that recovery has found. An earlier run may have used higher ones for entries that it did not store.
+    recovered: u64,
+    /// Whether rows may have the fields and reasons of store revision 2.
+    has_revision_2: bool,
     /// Rows to delete with the next write set.
     forgotten: Vec<u64>,
 }
@@ -85,6 +99,8 @@ pub(crate) struct Detail {
     pub(crate) subscription: Option<String>,
     /// The message was taken off a queue for good: a term of the conservation check.
     pub(crate) is_removal: bool,
+    pub(crate) cause: String,
+    pub(crate) correlation_id: CorrelationId,
 }
 
 impl Detail {
@@ -104,6 +120,14 @@ impl Detail {
             text: text.to_owned(),
             ..Self::default()
         }
+    }
+
+    /// Adds the first line of a cause.
+    pub(crate) fn caused_by(mut self, cause: &str) -> Self {
+        let line = cause.trim_start().lines().next().unwrap_or_default();
+        let (start, _) = line.split_at(line.floor_char_boundary(CAUSE_BYTES_MAX));
+        start.clone_into(&mut self.cause);
+        self
     }
 
     pub(crate) fn removal(operation: Option<u64>) -> Self {
@@ -126,6 +150,14 @@ impl Detail {
 impl Account {
     fn keep(&mut self, accounted: Accounted) {
         let number = accounted.entry.number;
+        if accounted.entry.reason.is_traffic() {
+            let is_earlier = |other: &Accounted| other.entry.number < number;
+            if self.traffic.back().is_none_or(is_earlier) {
+                return self.traffic.push_back(accounted);
+            }
+            let at = self.traffic.partition_point(is_earlier);
+            return self.traffic.insert(at, accounted);
+        }
         let numbers = self
             .categories
             .entry(category(&accounted.entry))
@@ -139,6 +171,12 @@ impl Account {
     }
 
     fn evict_beyond(&mut self, capacity: usize) {
+        while self.traffic.len() > capacity
+            && let Some(old) = self.traffic.pop_front()
+        {
+            self.forgotten
+                .extend(old.written.then_some(old.entry.number));
+        }
         while self.entries.len() > capacity {
             let largest = self
                 .categories
@@ -212,8 +250,13 @@ impl Journal {
         changes: &mut Vec<Change>,
     ) -> Numbered {
         let mut numbered = Vec::with_capacity(notes.len());
-        for note in notes {
-            self.ledger.log(note.reason, note.detail.is_removal);
+        for mut note in notes {
+            if !note.reason.is_traffic() {
+                self.ledger.log(note.reason, note.detail.is_removal);
+            }
+            if !self.account.has_revision_2 {
+                note.detail.cause.clear();
+            }
             self.account.last = self.account.last.saturating_add(1);
             let entry = Arc::new(AccountEntry {
                 number: self.account.last,
@@ -225,6 +268,8 @@ impl Journal {
                 cause_hash: note.cause_hash,
                 time: now,
                 operation: note.detail.operation,
+                cause: std::mem::take(&mut note.detail.cause),
+                correlation_id: note.detail.correlation_id,
                 detail: note.detail.into_text(),
             });
             if note.durable {
@@ -243,7 +288,9 @@ impl Journal {
         position: Position,
     ) {
         for (entry, written) in entries {
-            step.report(position, Event::Accounted(Arc::clone(&entry)));
+            if !entry.reason.is_traffic() {
+                step.report(position, Event::Accounted(Arc::clone(&entry)));
+            }
             self.account.keep(Accounted {
                 entry,
                 position,
@@ -253,21 +300,70 @@ impl Journal {
         self.account.evict_beyond(self.limits.account_entries_max);
     }
 
+    /// Writes the changes together with the entries, if there is anything to write; else returns zero.
+    pub(crate) fn write_logged(
+        &mut self,
+        step: &mut Step<'_>,
+        mut changes: Vec<Change>,
+        notes: Vec<Note>,
+    ) -> Position {
+        if notes.is_empty() {
+            return self.write_any(step, changes);
+        }
+        let entries = self.account_entries(step.now, notes, &mut changes);
+        let position = self.write_any(step, changes);
+        self.account_written(step, entries, position);
+        position
+    }
+
     pub(crate) fn account_page(
         &self,
         after: u64,
         since: Timestamp,
         limit: u32,
     ) -> (Position, Reply) {
-        let mut position = Position::ZERO;
-        let mut page = Vec::new();
-        let later = self.account.entries.range((Excluded(after), Unbounded));
-        let recent = later.filter(|(_, it)| it.entry.time >= since);
-        for (_, accounted) in recent.take(limit as usize) {
-            position = position.max(accounted.position);
-            page.push(Arc::clone(&accounted.entry));
+        let (log, limit) = (&self.account, limit as usize);
+        let is_recent = |it: &&Accounted| it.entry.time >= since;
+        let later = log.entries.range((Excluded(after), Unbounded));
+        let mut page = Vec::from_iter(later.map(|(_, it)| it).filter(is_recent).take(limit));
+        let first = log.traffic.partition_point(|it| it.entry.number <= after);
+        let traffic = counted(log.traffic.range(first..));
+        page.extend(traffic.filter(is_recent).take(limit));
+        page.sort_by_key(|it| it.entry.number);
+        page.truncate(limit);
+        let position = page.iter().map(|it| it.position).max();
+        let entries = page.into_iter().map(|it| Arc::clone(&it.entry));
+        (
+            position.unwrap_or(Position::ZERO),
+            Reply::Account(entries.collect()),
+        )
+    }
+
+    pub(crate) fn log_extent(&self) -> LogExtent {
+        let (log, categories) = (&self.account, self.account.categories());
+        // Only the largest categories lose entries, and they take turns.
+        let largest = categories.iter().map(|it| it.entries).max().unwrap_or(0);
+        let is_full = log.entries.len() >= self.limits.account_entries_max;
+        let is_cut = |it: &&LogCategory| is_full && it.entries.saturating_add(1) >= largest;
+        LogExtent {
+            last: log.last,
+            recovered: log.recovered,
+            complete_since: categories.iter().filter(is_cut).map(|it| it.oldest).max(),
+            traffic_since: log
+                .traffic
+                .front()
+                .filter(|_| log.traffic.len() >= self.limits.account_entries_max)
+                .map(|it| it.entry.time),
         }
-        (position, Reply::Account(page))
+    }
+
+    /// Lets entries have causes, and queues log their traffic.
+    pub(crate) const fn enable_revision_2(&mut self) {
+        self.account.has_revision_2 = true;
+    }
+
+    pub(crate) const fn may_log_traffic(&self) -> bool {
+        self.account.has_revision_2
     }
 
     pub(crate) fn undo_sources(&self, catalog: &Catalog, operation: Option<u64>) -> Vec<QueueName> {
@@ -296,6 +392,7 @@ impl Journal {
 
     pub(crate) fn recover_account(&mut self, entry: AccountEntry) {
         self.account.last = self.account.last.max(entry.number);
+        self.account.recovered = self.account.last;
         self.account.keep(Accounted {
             entry: Arc::new(entry),
             position: Position::ZERO,

@@ -23,6 +23,13 @@ pub(crate) fn mark_arrival(descriptor: &mut MessageDescriptor, has_arrived: bool
     }
 }
 
+/// Whether the message was on the queue where it died. The dead letter of another member has no sequence number here.
+pub(crate) fn was_queued(death: &ferrymq_types::Death) -> bool {
+    death.sequence != Sequence::ZERO
+        || death.failed > 0
+        || [EXPIRED, ReasonCode::EXPIRED_AFTER_FAILURE].contains(&death.reason)
+}
+
 impl Queues {
     /// The report that a message on `queue` causes when it is moved to a destination.
     pub(crate) fn due_arrival_report(
@@ -48,12 +55,8 @@ impl Queues {
     /// A dead letter from before command version 13 has no mark, so only its record tells.
     fn failed_on_destination(&self, catalog: &Catalog, record: &FailureRecord) -> bool {
         record.local_death().is_some_and(|death| {
-            // The dead letter of another member has no sequence number here.
-            let was_queued = death.sequence != Sequence::ZERO
-                || death.failed > 0
-                || [EXPIRED, ReasonCode::EXPIRED_AFTER_FAILURE].contains(&death.reason);
             let queue = catalog.local(&death.queue).ok();
-            was_queued
+            was_queued(death)
                 && record.details.transmission_queue.is_none()
                 && death.queue_manager == catalog.qmgr().attributes.name
                 && queue.is_none_or(|it| self.is_destination(catalog, it))

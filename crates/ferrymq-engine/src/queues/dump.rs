@@ -4,11 +4,11 @@ use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use ferrymq_objects::{DefinitionType, NonPersistentClass};
-use ferrymq_types::{Message, MessageRow, ObjectId, Position, Sequence};
+use ferrymq_types::{Message, MessageId, MessageRow, ObjectId, Position, Sequence};
 
 use super::Queues;
 use super::queue::QueueState;
-use crate::api::{DumpItem, State};
+use crate::api::{DumpItem, State, request};
 use crate::bodies::Bodies;
 use crate::entry::{Entry, row_of};
 use crate::work::{BTreeSet, Bookmark, Page};
@@ -41,6 +41,30 @@ impl Queues {
         limit == 0
             || Page::with_extra(limit).visit_nested(mark, |rest| self.by_id.range(rest), add)
             || items.len() >= limit
+    }
+
+    /// Finds the ids with an ending, which no index has.
+    pub(crate) fn ids_ending(
+        &self,
+        wanted: &request::IdsEnding,
+        mark: &mut MessageBookmark,
+        found: &mut Vec<MessageId>,
+    ) -> bool {
+        let add = |page: &mut Page, mark: &mut Bookmark<Sequence>, _: &ObjectId, q: &QueueState| {
+            page.visit_nested(
+                mark,
+                |(from, _)| q.entries(from),
+                |_, (), _, entry| {
+                    let id = entry.message_id;
+                    if id.as_bytes().ends_with(&wanted.ending) && !found.contains(&id) {
+                        found.push(id);
+                    }
+                    found.len() < wanted.limit
+                },
+            )
+        };
+        Page::new().visit_nested(mark, |rest| self.by_id.range(rest), add)
+            || found.len() >= wanted.limit
     }
 
     /// A message that was on the disk when it was asked for, and is in memory again by now.

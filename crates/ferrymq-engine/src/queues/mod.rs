@@ -60,7 +60,7 @@ use refiling::Refiling;
 use space::Quotas;
 use targets::Targets;
 
-pub(crate) use arrivals::{mark_arrival, unreported_arrival};
+pub(crate) use arrivals::{mark_arrival, unreported_arrival, was_queued};
 pub(crate) use criteria::{JmsId, Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known, OverdueBookmark};
 pub(crate) use definitions::Undefined;

@@ -107,6 +107,7 @@ pub(crate) struct QueueState {
     pub(super) subscription: Option<Box<Subscriber>>,
     pub(super) full_reported: bool,
     pub(super) space: Space,
+    pub(super) lost_copies: ferrymq_objects::status::LostCopies,
     pub(super) read_ahead: Option<ReadAhead>,
     /// Messages that came here from elsewhere do not expire here (invariant D7): a dead-letter or backout queue.
     pub(super) keeps_expired: bool,
@@ -143,6 +144,7 @@ impl QueueState {
             filing: Filing::default(),
             keys: None,
             unordered_reported: false,
+            lost_copies: ferrymq_objects::status::LostCopies::default(),
             held: Ordered::default(),
             waiters: Waiters::default(),
             browsers: Waiters::default(),

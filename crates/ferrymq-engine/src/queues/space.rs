@@ -16,6 +16,7 @@ use crate::work::BTreeMap;
 #[derive(Debug, Default)]
 pub(super) struct Space {
     pub(super) bytes: u64,
+    pub(super) non_persistent: u64,
     /// `MAXFSIZE`.
     megabytes_max: Option<u64>,
     pub(super) quotas: Box<[ObjectId]>,
@@ -55,10 +56,14 @@ pub(crate) fn is_full(reason: ReasonCode) -> bool {
 impl Quotas {
     pub(super) fn add(&mut self, space: &mut Space, entry: &Entry) {
         self.change(space, |bytes| bytes.saturating_add(size(entry)));
+        let count = u64::from(!entry.is_persistent());
+        space.non_persistent = space.non_persistent.saturating_add(count);
     }
 
     pub(super) fn remove(&mut self, space: &mut Space, entry: &Entry) {
         self.change(space, |bytes| bytes.saturating_sub(size(entry)));
+        let count = u64::from(!entry.is_persistent());
+        space.non_persistent = space.non_persistent.saturating_sub(count);
     }
 
     fn change(&mut self, space: &mut Space, change: impl Fn(u64) -> u64) {

@@ -2,6 +2,7 @@
 
 use ferrymq_deadletter::Sample;
 use ferrymq_objects::Usage;
+use ferrymq_types::{ReasonCode, Timestamp};
 
 use super::queue::QueueState;
 use crate::api::QueueStatistics;
@@ -25,8 +26,30 @@ impl QueueState {
         }
     }
 
+    pub(crate) const fn non_persistent_depth(&self) -> u64 {
+        self.space.non_persistent
+    }
+
+    /// Records whether the copy of a message for `STREAMQ` was refused, and why. A required one is not lost, because its put fails.
+    pub(crate) const fn note_copy(
+        &mut self,
+        loss: Option<(Timestamp, ReasonCode)>,
+        is_required: bool,
+    ) {
+        let lost = &mut self.lost_copies;
+        lost.count = lost
+            .count
+            .saturating_add((loss.is_some() && !is_required) as u64);
+        lost.last = loss;
+    }
+
     /// `putters` is the number of units of work with puts on the queue.
-    pub(crate) fn statistics(&self, catalog: &Catalog, putters: u32) -> QueueStatistics {
+    pub(crate) fn statistics(
+        &self,
+        catalog: &Catalog,
+        putters: u32,
+        lacks_space: bool,
+    ) -> QueueStatistics {
         let channel = u32::from(self.sender.is_some());
         let waiting = u32::try_from(self.waiters.len()).unwrap_or(u32::MAX);
         QueueStatistics {
@@ -59,6 +82,8 @@ impl QueueState {
             loops: self.deaths.loops,
             refusals: self.deaths.refusals,
             faulted: self.is_faulted(),
+            lacks_space,
+            lost_copies: self.lost_copies,
             trigger_used: self
                 .definition
                 .as_ref()

@@ -66,6 +66,7 @@ mod settle;
 mod spill;
 mod tables;
 mod topics;
+mod traffic;
 mod trigger_messages;
 mod triggers;
 mod undeliverable;

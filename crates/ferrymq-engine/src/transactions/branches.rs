@@ -237,6 +237,7 @@ impl Branches {
                     at,
                     LockedMessage {
                         queue,
+                        taker: crate::connections::Taker::default(),
                         row: None,
                         report: None,
                         number: unit.got,

@@ -20,11 +20,11 @@ use ferrymq_types::{
 
 use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, id_range};
 use crate::catalog::Catalog;
-use crate::connections::GroupMove;
+use crate::connections::{GroupMove, Taker};
 use crate::journal::{Journal, Note};
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, Rest, VecDeque};
 use branches::Branches;
 use unit::{LockedMessage, bytes_of_gets, properties_of};
 
@@ -67,6 +67,14 @@ impl Transactions {
         self.units.get(&id)
     }
 
+    /// The open units of work from a place on.
+    pub(crate) fn units_in(
+        &self,
+        rest: Rest<UnitOfWorkId>,
+    ) -> impl Iterator<Item = (&UnitOfWorkId, &UnitOfWork)> {
+        self.units.range(rest)
+    }
+
     /// The open and the prepared units of work.
     pub(crate) fn unfinished(&self) -> impl Iterator<Item = &UnitOfWork> {
         self.units.values().chain(self.branches.units())
@@ -96,6 +104,12 @@ impl Transactions {
     pub(crate) fn note(&mut self, id: UnitOfWorkId, note: Note) {
         if let Some(unit) = self.unit(id) {
             unit.note(note);
+        }
+    }
+
+    pub(crate) fn note_published(&mut self, id: UnitOfWorkId, copy: (Sequence, MessageId)) {
+        if let Some(unit) = self.unit(id) {
+            unit.published.push(copy);
         }
     }
 
@@ -293,10 +307,14 @@ impl Transactions {
     ) {
         for (sequence, message) in locked {
             let LockedMessage {
-                queue, row, report, ..
+                queue,
+                taker,
+                row,
+                report,
+                ..
             } = message;
             queues.wake_isolated(queue);
-            self.add_get(queues, to, queue, sequence, row, report);
+            self.add_get(queues, (to, taker), queue, sequence, row, report);
         }
     }
 
@@ -444,7 +462,7 @@ impl Transactions {
     pub(crate) fn add_get(
         &mut self,
         queues: &mut Queues,
-        id: UnitOfWorkId,
+        (id, taker): (UnitOfWorkId, Taker),
         queue: ObjectId,
         sequence: Sequence,
         row: Option<Box<MessageRow>>,
@@ -459,6 +477,7 @@ impl Transactions {
             unit.got = unit.got.saturating_add(1);
             let locked = LockedMessage {
                 queue,
+                taker,
                 row,
                 report,
                 number: unit.got,

@@ -6,6 +6,7 @@ use super::idle::Idleness;
 use super::isolation::Deliveries;
 use super::keys::JmsConsumer;
 use crate::api::{ConnectionId, Failure, HandleId};
+use crate::connections::Taker;
 use crate::entry::{DELETE_BYTES, ROW_BYTES};
 use crate::journal::Note;
 use crate::ordered::Ordered;
@@ -22,6 +23,8 @@ pub(crate) struct UnitOfWork {
     pub(crate) gets: Ordered<Sequence, LockedMessage>,
     /// What a receiving channel discarded in it.
     pub(crate) notes: Vec<Note>,
+    /// The id of the publication of each copy that goes to a queue with `MSGLOG(YES)`, by ascending sequence.
+    pub(crate) published: Vec<(Sequence, ferrymq_types::MessageId)>,
     /// Trigger messages that its puts made.
     pub(crate) triggers: Vec<PendingTrigger>,
     /// Publications that are retained, by their topics.
@@ -31,7 +34,7 @@ pub(crate) struct UnitOfWork {
     /// Bytes that it holds in memory.
     pub(super) bytes: u64,
     /// Bytes of its write set, estimated.
-    pub(super) write_bytes: u64,
+    pub(crate) write_bytes: u64,
     /// Messages that were got in it so far.
     pub(crate) got: u64,
     /// How many of them the application was given, if it says that: the others cannot have failed.
@@ -54,6 +57,7 @@ pub(crate) struct UnitOfWork {
 #[derive(Debug)]
 pub(crate) struct LockedMessage {
     pub(crate) queue: ObjectId,
+    pub(crate) taker: Taker,
     /// For the move to another queue, if its queue has a threshold or it was read for the get.
     pub(crate) row: Option<Box<MessageRow>>,
     /// The confirmation of its delivery, which shares its fate.

@@ -206,7 +206,12 @@ fn a_raised_revision_is_a_newer_format_that_copies_and_replicas_keep() {
         journal.syncer().raise_revision(revision).unwrap();
         assert_eq!(format(&disk), expected);
     }
-    assert!(journal.syncer().raise_revision(2).is_err());
+    assert!(
+        journal
+            .syncer()
+            .raise_revision(meta::REVISION_MAX + 1)
+            .is_err()
+    );
     journal.mark_as_replica().unwrap();
     journal.syncer().copy_revision(&copy).unwrap();
     drop(journal);

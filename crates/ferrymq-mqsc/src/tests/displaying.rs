@@ -516,6 +516,8 @@ fn a_running_queue_manager_shows_itself_its_listener_and_who_is_connected() {
             output: true,
             inquire: false,
             set: false,
+            consumer: None,
+            owner: None,
         }],
     };
     b.must("DEF QL(ORDERS)");

@@ -224,21 +224,17 @@ fn mistakes_in_authority_records_are_named() {
 #[test]
 fn an_answer_says_at_once_what_an_administrator_would_miss() {
     let mut b = Bench::new();
-    let missed = lines(
-        &mut b,
-        "DEF QL(Q) CLUSTER(C) STREAMQ(COPY) STRMQOS(MUSTDUP)",
-    );
+    let missed = lines(&mut b, "DEF QL(Q) CLUSTER(C) STREAMQ(COPY) ACCTQ(ON)");
     assert_eq!(
         missed,
         [
             "AMQ8006I: FerryMQ queue created.",
-            "FMQ8029W: STREAMQ has no effect: messages are not copied to a second queue.",
-            "FMQ8029W: STRMQOS has no effect: messages are not copied to a second queue.",
+            "FMQ8029W: ACCTQ has no effect: this accounting, statistics or monitoring data is not collected.",
         ]
     );
     // What asks for nothing needs no remark, and neither does a command that is refused.
-    assert_eq!(lines(&mut b, "ALTER QL(Q) STREAMQ(' ')").len(), 1);
-    assert_eq!(lines(&mut b, "DEF QL(Q) STREAMQ(COPY)").len(), 1);
+    assert_eq!(lines(&mut b, "ALTER QL(Q) ACCTQ(QMGR)").len(), 1);
+    assert_eq!(lines(&mut b, "DEF QL(Q) ACCTQ(ON)").len(), 1);
 }
 
 #[test]

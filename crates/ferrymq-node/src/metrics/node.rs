@@ -23,6 +23,7 @@ pub(super) fn read(node: &Node, out: &mut Reading) {
         certificates(tls, out);
     }
     replicas(node.replication(), out);
+    super::queue_manager::problems(&ferrymq_admin::problems::of_node(node), &mut out.of(""));
     for check in health::checks(node) {
         let labels = [("check", check.name)];
         out.add(Metric::degraded, &labels, check.problem.is_some());

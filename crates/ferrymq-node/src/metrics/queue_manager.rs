@@ -1,10 +1,13 @@
 //! Asks the queue managers of this node for their numbers. They count nothing just for metrics.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ferrymq_admin::problems::of_queue_manager;
 use ferrymq_cluster::queue_managers::{LocalQueueManager, QueueManagers};
 use ferrymq_engine::{Failure, request};
 use ferrymq_mqsc::Diagnosis;
+use ferrymq_proto::admin_v1::Problem;
 use ferrymq_runtime::engine_thread::handle::Connection;
 use ferrymq_types::{JobState, ReasonCode, Timestamp};
 
@@ -50,6 +53,7 @@ async fn read(
         let now = local.handle.clock().now();
         let diagnosis = ferrymq_cluster::channels::diagnose(&local.channels, &statistics, now);
         holds(&diagnosis.await?, out);
+        problems(&of_queue_manager(local, &statistics).await?, out);
         engine_counts(&connection, now, out).await?;
         channels(local, out);
         Ok(Queues {
@@ -101,6 +105,31 @@ async fn engine_counts(
         out.add(Metric::jobs, &[("state", word)], count as u64);
     }
     Ok(())
+}
+
+/// Also those of a node, whose `qmgr` label is empty.
+pub(super) fn problems(all: &[Problem], out: &mut QueueManagerReading<'_>) {
+    let is_wanted = |it: &&Problem| {
+        let object = [&it.channel, &it.queue]
+            .into_iter()
+            .find(|name| !name.is_empty());
+        object.is_none_or(|name| out.wants(name))
+    };
+    let mut counts = BTreeMap::<_, u64>::new();
+    let mut wanted = Vec::from_iter(all.iter().filter(is_wanted));
+    wanted.sort_by_key(|it| it.level());
+    for it in wanted.into_iter().take(out.max_objects()) {
+        let labels = [
+            ("kind", it.kind.as_str()),
+            ("level", &it.severity),
+            ("queue", &it.queue),
+            ("channel", &it.channel),
+        ];
+        *counts.entry(labels).or_default() += 1;
+    }
+    for (labels, count) in counts {
+        out.add(Metric::problems, &labels, count);
+    }
 }
 
 /// The transmission queues whose messages no channel is sending.

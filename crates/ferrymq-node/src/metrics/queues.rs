@@ -22,7 +22,7 @@ pub(super) struct Queues {
 }
 
 /// The numbers of a queue that add up.
-fn counts(q: &QueueStatistics) -> [(Metric, u64); 12] {
+fn counts(q: &QueueStatistics) -> [(Metric, u64); 13] {
     [
         (Metric::queue_depth, q.depth),
         (Metric::queue_max_depth, q.max_depth.into()),
@@ -36,6 +36,7 @@ fn counts(q: &QueueStatistics) -> [(Metric, u64); 12] {
         (Metric::dlq_loop_blocked, q.loops),
         (Metric::dead_letter_failures, q.refusals),
         (Metric::queue_faulted, q.faulted.into()),
+        (Metric::queue_stream_lost, q.lost_copies.count),
     ]
 }
 

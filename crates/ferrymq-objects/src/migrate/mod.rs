@@ -82,6 +82,12 @@ impl Command {
     /// bodies among saved messages.
     pub const VERSION_OF_STORE_REVISION_1: u32 = 13;
 
+    /// The first version that writes revision 2 of a store: puts, gets and causes in the message log.
+    pub const VERSION_OF_STORE_REVISION_2: u32 = 14;
+
+    /// The first version in which `STREAMQ` copies messages.
+    pub const VERSION_OF_STREAMING: u32 = 14;
+
     /// The first version in which names have a home in a uniform cluster.
     pub const VERSION_OF_HOMES: u32 = 13;
 

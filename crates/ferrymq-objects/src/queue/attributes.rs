@@ -1,6 +1,6 @@
 //! The attribute table of queues.
 
-use ferrymq_types::{ATTRIBUTE_MAX, AttributeValue, Persistence};
+use ferrymq_types::{ATTRIBUTE_MAX, AttributeValue, Persistence, QueueName};
 
 use super::{
     AliasQueue, DefaultInputUse, DeliverySequence, LocalQueue, NonPersistentClass, PropertyControl,
@@ -49,7 +49,6 @@ const READ_AHEAD: NoEffect = NoEffect::new("each consumer sets its own prefetch"
 const LISTS: NoEffect = NoEffect::new("distribution lists are not supported");
 const RETENTION: NoEffect = NoEffect::new("the retention interval is informational");
 const CELLS: NoEffect = NoEffect::new("cell directories are not supported");
-const STREAMING: NoEffect = NoEffect::missed("messages are not copied to a second queue");
 
 const INHIBIT_NUMBERS: WordNumbers = &[("ENABLED", 0), ("DISABLED", 1)];
 const DEFTYPE_NUMBERS: WordNumbers = &[("PREDEFINED", 1), ("PERMDYN", 2), ("TEMPDYN", 3)];
@@ -102,6 +101,8 @@ attributes! {
     MAXMSGL: LOCAL_MODEL, MESSAGE_LENGTH => field(QLOCAL, max_message_length).inquiry("MaxMsgLength", &[]);
     MONQ: LOCAL_MODEL, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
     MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence).inquiry("MsgDeliverySequence", &[("PRIORITY", 0), ("FIFO", 1)]).label("Delivery", "Delivery order");
+    // FerryMQ only.
+    MSGLOG: LOCAL_MODEL, YES_NO => sparse("NO").since(14).inquiry("MessageLog", &[("NO", 0), ("YES", 1)]).label("Records", "Log puts, gets and failures");
     NPMCLASS: LOCAL_MODEL, one_of::<NonPersistentClass>() => field(QLOCAL, non_persistent_class).inquiry("NonPersistentMessageClass", &[("NORMAL", 0), ("HIGH", 10)]).label("Delivery", "Non-persistent message class");
     // These two are FerryMQ's.
     ORDERACT: LOCAL_MODEL, words(&["CONTINUE", "HOLD"]) => sparse("CONTINUE").since(13).inquiry("OrderAction", &[("CONTINUE", 0), ("HOLD", 1)]).label("Delivery", "Action when a message with a key fails");
@@ -124,8 +125,8 @@ attributes! {
     SCOPE: LOCAL_ALIAS_REMOTE, words(&["QMGR", "CELL"]) => ignored("QMGR", CELLS);
     SHARE: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, share).inquiry("Shareability", &[]).label("Delivery", "Several consumers");
     STATQ: LOCAL_MODEL, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", STATISTICS);
-    STREAMQ: LOCAL_MODEL, NAME => ignored("", STREAMING);
-    STRMQOS: LOCAL_MODEL, words(&["BESTEF", "MUSTDUP"]) => ignored("BESTEF", STREAMING);
+    STREAMQ: LOCAL_MODEL, NAME => sparse("").inquiry("StreamQueue", &[]).label("Records", "Queue that gets a copy of each message");
+    STRMQOS: LOCAL_MODEL, words(&["BESTEF", "MUSTDUP"]) => sparse("BESTEF").inquiry("StreamQService", &[("BESTEF", 0), ("MUSTDUP", 1)]).label("Records", "MUSTDUP refuses a put whose copy fails");
     TARGET: ALIAS, NAME => field(QALIAS, target).synonyms(&["TARGQ"]).inquiry("BaseQName", &[]);
     TARGTYPE: ALIAS, one_of::<TargetType>() => field(QALIAS, target_type).inquiry("BaseType", &[("QUEUE", 1), ("TOPIC", 8)]);
     TRIGDATA: LOCAL_MODEL, text(64) => field(QLOCAL, trigger_data).inquiry("TriggerData", &[]);
@@ -183,5 +184,23 @@ impl LocalQueue {
     #[must_use]
     pub fn holds_failed_keys(&self) -> bool {
         keys::ORDERACT.text(&self.base.kept) == "HOLD"
+    }
+
+    /// `MSGLOG(YES)`: the message log records its puts, gets and failed deliveries. Default `NO`.
+    #[must_use]
+    pub fn logs_traffic(&self) -> bool {
+        keys::MSGLOG.get(&self.base.kept).is_some()
+    }
+
+    /// `STREAMQ`: the queue that gets a copy of each message. Default none.
+    #[must_use]
+    pub fn stream_queue(&self) -> Option<QueueName> {
+        QueueName::new(keys::STREAMQ.get(&self.base.kept)?.as_str()?).ok()
+    }
+
+    /// `STRMQOS(MUSTDUP)`: a put fails if its copy does. Default `BESTEF`.
+    #[must_use]
+    pub fn must_duplicate(&self) -> bool {
+        keys::STRMQOS.text(&self.base.kept) == "MUSTDUP"
     }
 }

@@ -122,7 +122,7 @@ const REASONS_MAX: usize = 200;
 /// Totals since the MCA was made; they only rise.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Counters {
-    /// `MSGS`: messages transferred, fast ones included. At a sender those of a batch count when it is confirmed.
+    /// `MSGS`: messages transferred, fast ones included. Those of a batch count when it is committed.
     pub messages: u64,
     /// Fast messages among them.
     pub fast_messages: u64,

@@ -2,7 +2,7 @@
 
 mod channel;
 
-use ferrymq_types::{CorrelationId, ObjectId, Timestamp};
+use ferrymq_types::{CorrelationId, ObjectId, ReasonCode, Timestamp};
 
 use crate::kept::KeptObject;
 use crate::queue::Usage;
@@ -71,6 +71,36 @@ pub struct QueueStatistics {
     pub faulted: bool,
     /// `TRIGTYPE(DEPTH)` switched the trigger off that the definition switches on.
     pub trigger_used: bool,
+    /// It or one of its quotas has reached its `MAXFSIZE`.
+    pub lacks_space: bool,
+    /// The copies that its `STREAMQ` did not take in this run.
+    pub lost_copies: LostCopies,
+}
+
+/// The copies that were given up under `STRMQOS(BESTEF)`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LostCopies {
+    /// How many.
+    pub count: u64,
+    /// When and why the last was lost; `None` once a later copy has been made.
+    pub last: Option<(Timestamp, ReasonCode)>,
+}
+
+/// What one consumer has got from a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ConsumerStatus {
+    /// Gets that were committed.
+    pub committed: u64,
+    /// `BACKOUTS`: deliveries that failed.
+    pub backouts: u64,
+    /// `GETRATE`: committed gets per minute, over the last 10 to 20 seconds of work.
+    pub per_minute: u64,
+    /// `UNSETTLED`: messages that it has locked, prefetched ones included.
+    pub unsettled: u64,
+    /// When it got the oldest of those.
+    pub oldest: Option<Timestamp>,
+    /// `LGETDATE`, `LGETTIME`.
+    pub last_get: Option<Timestamp>,
 }
 
 /// A subscription, as `DISPLAY SUB` and `DISPLAY SBSTATUS` show it.

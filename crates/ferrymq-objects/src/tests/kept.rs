@@ -139,8 +139,8 @@ fn a_queue_keeps_what_does_nothing_and_says_why() {
     });
     assert!(queue(&b).base().kept.is_empty());
     let kind = ObjectKind::LocalQueue;
-    assert!(kind.no_effect("STREAMQ", Some(&text("C"))).is_some());
-    assert_eq!(kind.no_effect("STREAMQ", Some(&text(""))), None);
+    assert!(kind.no_effect("ACCTQ", Some(&word("ON"))).is_some());
+    assert_eq!(kind.no_effect("ACCTQ", Some(&word("QMGR"))), None);
     assert_eq!(kind.no_effect("CLUSTER", Some(&text("C"))), None);
     assert_eq!(kind.no_effect("MAXDEPTH", None), None);
     assert!(queue_manager_no_effect("SSLCRLNL", Some(&text("X"))).is_some_and(|n| n.missed));

@@ -397,6 +397,8 @@ fn one_of_each() -> Vec<WriteSet> {
                 Change::SetAccount(Arc::new(AccountEntry {
                     operation: Some(6),
                     detail: "edited".to_owned(),
+                    cause: "no stock".to_owned(),
+                    correlation_id: CorrelationId::new([2; 24]),
                     number: 1,
                     message_id: MessageId::new([1; 24]),
                     from: QueueName::new("Q").unwrap(),

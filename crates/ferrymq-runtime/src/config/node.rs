@@ -137,7 +137,7 @@ pub struct StorageConfig {
     /// Size of a queue manager's journal. A message, or the messages of a unit of work, take at most a quarter of it. Default
     /// `512MiB`.
     pub journal: ByteSize,
-    /// Entries of a queue manager's message log (`ferrymq dlq log`), 100 to 10,000,000. Default 100,000.
+    /// Entries of a queue manager's message log (`ferrymq log messages`), and as many again for `MSGLOG`. 100 to 10,000,000. Default 100,000.
     pub message_log_entries: usize,
     /// Refuse to start without data, as on a volume that is not mounted. `ferrymq init` sets it, and `ferrymq store create` allows a first start. Default false.
     pub require_existing: bool,

@@ -41,7 +41,7 @@ impl EngineThread {
             result = result.and(Err("a spill file cannot be read".to_owned()));
         }
         if let Err(cause) = &result {
-            error!(id = "FMQ9039E", qmgr = %self.parts.name, messages, "failed persistent messages of temporary queues or non-durable subscriptions may not have been stored: {cause}; check the disk, and compare FMQ9023E with `ferrymq dlq log` after the start");
+            error!(id = "FMQ9039E", qmgr = %self.parts.name, messages, "failed persistent messages of temporary queues or non-durable subscriptions may not have been stored: {cause}; check the disk, and compare FMQ9023E with `ferrymq log messages` after the start");
             self.parts.condition.note_failed_stop(cause);
             self.write_sets.clear();
         }

@@ -277,7 +277,7 @@ operations! {
         .with(selection(r.filter.as_ref(), Some(r.limit.into())));
     FindMessagesRequest(r) => Operation::new("find-messages", if r.dead_letters_only { ReadDeadLetters } else { ReadMessages }, &r.queue_manager)
         .or_filtered(Browse)
-        .with(fields([("id", r.message_id.as_ref().map(hex::encode)), ("correlation-id", r.correlation_id.as_ref().map(hex::encode))]));
+        .with(fields([("id", r.message_id.as_ref().map(hex::encode)), ("correlation-id", r.correlation_id.as_ref().map(hex::encode)), ("ids", list(&Vec::from_iter(r.ids.iter().take(8).map(hex::encode))))]));
     CountMessagesRequest(r) => Operation::new("count-messages", Display, &r.queue_manager).on(&r.queue).or_granted(&[Authority::Display]);
     MoveMessagesRequest(r) => move_messages(r);
     PlanJobRequest(r) => plan_job(r);

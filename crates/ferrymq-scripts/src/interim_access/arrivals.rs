@@ -151,8 +151,12 @@ impl<'a> Arrivals<'a> {
                 return Some(Vec::from_iter((old == new).then_some(own)));
             }
             Traffic::DeadLetters => None,
-            Traffic::Backouts(name) if !before.queues.contains_key(name) => return None,
-            Traffic::Backouts(name) => Some(name.clone()),
+            Traffic::Backouts(name) | Traffic::Copies(name)
+                if !before.queues.contains_key(name) =>
+            {
+                return None;
+            }
+            Traffic::Backouts(name) | Traffic::Copies(name) => Some(name.clone()),
             Traffic::Failed(name) | Traffic::Expired(name) => QueueName::new(name).ok(),
         };
         // The readers of a queue see its messages before they fail.

@@ -222,7 +222,7 @@ fn a_script_for_ibm_mq_is_judged_line_by_line() {
 * a comment
 DEFINE QLOCAL('A') +
 *  ALTDATE(2024-01-31) +
-   STREAMQ('C') +
+   ACCTQ(ON) +
    REPLACE
 
 DEFINE SERVICE(S) STARTCMD('x')
@@ -241,7 +241,7 @@ never read
         })
         .collect();
     let expected = [
-        (2, "accepted", "STREAMQ has no effect"),
+        (2, "accepted", "ACCTQ has no effect"),
         (7, "ignored", "SERVICE has no effect"),
         (8, "unsupported", "CHLTYPE(MQTT)"),
         (9, "wrong", "attribute MAXDEPHT is not known"),

@@ -350,6 +350,8 @@ fn account(random: &mut Random) -> Change {
     Change::SetAccount(Arc::new(AccountEntry {
         operation: None,
         detail: String::new(),
+        cause: String::new(),
+        correlation_id: CorrelationId::NONE,
         number,
         message_id: MessageId::new([6; 24]),
         from: QueueName::new("Q").expect("a name"),

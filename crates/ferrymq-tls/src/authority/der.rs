@@ -16,6 +16,21 @@ fn damaged<E>(_: E) -> TlsError {
     TlsError::Create(rcgen::Error::CouldNotParseCertificate)
 }
 
+/// An element of the signed part of a certificate, by its position.
+pub(super) fn element(certificate: &[u8], position: usize) -> Result<Vec<u8>, TlsError> {
+    let outer = Vec::<Any>::from_der(certificate).map_err(damaged)?;
+    let parts: Vec<Any> = outer
+        .first()
+        .ok_or_else(|| damaged(()))?
+        .decode_as()
+        .map_err(damaged)?;
+    parts
+        .get(position)
+        .ok_or_else(|| damaged(()))?
+        .to_der()
+        .map_err(damaged)
+}
+
 /// Replaces elements of the signed part of a certificate or revocation list, by their positions, and signs it again.
 pub(super) fn replace_and_sign(
     draft: &[u8],

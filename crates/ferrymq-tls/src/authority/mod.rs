@@ -291,6 +291,67 @@ impl Authority {
         issued(draft.der(), names, self.issuer.key(), &key)
     }
 
+    /// The certificate in a file with a new serial number and validity, as PEM. Its key and all else stay.
+    ///
+    /// # Errors
+    /// [`TlsError::Content`] if this authority has not signed it, the revocation list in the file `list` has it,
+    /// or the file has more in it; [`TlsError::Read`], [`TlsError::Create`].
+    pub fn renew(
+        &self,
+        certificate: &Path,
+        list: &Path,
+        validity: Validity,
+    ) -> Result<String, TlsError> {
+        let contents = std::fs::read_to_string(certificate).unwrap_or_default();
+        let chain = files::load_certificates(certificate, None)?;
+        let is_own = |old: &&rustls_pki_types::CertificateDer<'_>| {
+            parse(old).is_some_and(|it| {
+                let (signed, key) = (
+                    it.tbs_certificate.as_ref(),
+                    self.issuer.key().public_key_raw(),
+                );
+                it.version().0 == 2
+                    && !it.is_ca()
+                    && revocation::is_signature(signed, &it.signature_value.data, key)
+            })
+        };
+        let Some(old) = chain.first().filter(is_own) else {
+            let problem = format!(
+                "it was not issued by {}; name the directory of its CA",
+                self.certificate.subject
+            );
+            return Err(TlsError::content(certificate, problem));
+        };
+        let lists = list.exists().then(|| files::load_revocation_lists(list));
+        for der in lists.transpose()?.unwrap_or_default() {
+            let (revoked, own) = (revocation::parse_list(list, &der)?, parse(old));
+            if revoked.iter_revoked_certificates().any(|it| {
+                own.as_ref()
+                    .is_some_and(|own| own.raw_serial() == it.raw_serial())
+            }) {
+                return Err(TlsError::content(
+                    certificate,
+                    "it is revoked; issue a new one, with a new key",
+                ));
+            }
+        }
+        if contents.matches("-----BEGIN").count() != 1 {
+            return Err(TlsError::content(
+                certificate,
+                "it is not a PEM file with one certificate alone; issue a new one",
+            ));
+        }
+        let draft = params(validity)?
+            .signed_by(&new_key()?, &self.issuer)
+            .map_err(TlsError::Create)?;
+        // version, serial number, algorithm, issuer, validity
+        let (serial, validity) = (der::element(draft.der(), 1)?, der::element(draft.der(), 4)?);
+        der::pem(
+            "CERTIFICATE",
+            &replace_and_sign(old, &[(1, &serial), (4, &validity)], self.issuer.key())?,
+        )
+    }
+
     /// The revocation list in the file `list`, if there is one, with the certificate in the file `certificate` added, as PEM.
     /// It is valid as long as the authority, because an outdated list refuses every certificate.
     ///

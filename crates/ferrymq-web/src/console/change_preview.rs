@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use axum::response::Redirect;
+use ferrymq_deadletter::{fits, fits_cause};
 use ferrymq_mqsc::Command;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
@@ -17,6 +18,9 @@ use crate::error::Result;
 const SCAN_MS: u32 = 80;
 /// For "Count longer"; below the timeout of a call.
 const LONG_SCAN_MS: u32 = 25_000;
+
+/// The parameter with a backout queue that a new rule is to handle.
+pub(super) const SERVICED: &str = "serviced";
 
 /// Each action of `DefinitionEffect` in words.
 const ACTIONS: [(&str, &str); 18] = [
@@ -57,8 +61,43 @@ async fn ask(
         command: command.text().to_owned(),
         seen: visit.params.number("version")?,
         scan_ms,
+        serviced_queue: visit.params.text(SERVICED).to_owned(),
     };
     visit.client().call(request).await
+}
+
+/// The command that lets rules handle a backout queue.
+pub(super) fn service(queue: &str) -> Command {
+    Command::new("ALTER", "QLOCAL", queue).set("DLQSVC", "YES")
+}
+
+/// Why a rule would match none of the dead letters of the queues that it names.
+fn misses(visit: &Visit) -> Html {
+    let (snapshot, given) = (visit.samples(), |keyword| {
+        visit.params.get(keyword).unwrap_or("*")
+    });
+    let Some(sample) = snapshot.get(visit.qmgr()) else {
+        return Html::default();
+    };
+    let named = sample
+        .groups
+        .iter()
+        .filter(|it| fits(given("ORIGQ"), &it.origin_queue));
+    let reasons = named.take(5).map(|group| {
+        let kind = sample.queue(&group.queue).map(|it| it.kind.as_str());
+        let why = if !fits_cause(given("CAUSE"), &group.cause) && u64::from_str_radix(given("CAUSE"), 16).ok() != group.cause_hash {
+            format!("their cause is \"{}\"", ui::cause::headline(&group.cause, 160))
+        } else if given("REASON").parse().is_ok_and(|it: u32| it != group.reason) {
+            format!("their reason code is {}", group.reason)
+        } else if matches!(kind, Some("local" | "backout")) && visit.params.text(SERVICED) != group.queue {
+            "rules act on a backout queue only if it has DLQSVC(YES)".to_owned()
+        } else {
+            "another condition excludes them, an earlier rule takes them, or the action changes nothing".to_owned()
+        };
+        let count = format::plural(group.count, "dead letter");
+        ui::notice(Tone::Warn, format!("No effect on {count} of {} on {}: {why}.", group.origin_queue, group.queue))
+    });
+    reasons.collect()
 }
 
 /// Checks a command without counting.
@@ -86,7 +125,7 @@ pub(super) async fn show(visit: &Visit, noun: &str, command: &Command) -> Result
             .map(|qmgr| ask(visit, qmgr, command, scan_ms)),
     )
     .await;
-    let mut notices = ui::notice(Tone::Warn, ui::tag("p", "sentence", &checked.warning))
+    let mut notices = ui::notice(Tone::Warn, format!("Warning: {}.", checked.warning))
         .only_if(!checked.warning.is_empty());
     let mut effects = Vec::new();
     for (qmgr, answer) in members.iter().zip(&answers) {
@@ -135,6 +174,7 @@ pub(super) async fn show(visit: &Visit, noun: &str, command: &Command) -> Result
         if is_deletion { "Delete" } else { "Save" }
     );
     let body = notices
+        + (noun == "rule" && effects.is_empty() && !is_deletion).then(|| misses(visit))
         + stats
         + ui::card_with("Existing messages", pager, table)
         + confirmation(visit, noun, command, is_deletion);
@@ -206,6 +246,12 @@ fn confirmation(visit: &Visit, noun: &str, command: &Command, is_deletion: bool)
     let note = "Nothing has changed yet. What a rule retries or forwards cannot be undone; what it kills or DLQEXPIRY removes at once can be restored for at least 24 hours.";
     ui::card(
         "Confirm",
-        ui::note(note) + ui::code_block(command.text()) + form,
+        ui::note(note)
+            + ui::code_block(command.text())
+            + visit
+                .params
+                .get(SERVICED)
+                .map(|it| ui::code_block(service(it).text()))
+            + form,
     )
 }

@@ -1,4 +1,4 @@
-//! The map: queue managers on an ellipse, and an arrow for each channel.
+//! The map: queue managers on an ellipse, and one arrow for all channels from one to another.
 
 use std::collections::BTreeMap;
 use std::f64::consts::{PI, TAU};
@@ -55,7 +55,7 @@ struct Vertex {
 }
 
 struct Edge<'a> {
-    name: &'a str,
+    name: String,
     /// The sending and the receiving queue manager.
     ends: (&'a str, &'a str),
     href: String,
@@ -80,9 +80,9 @@ pub(super) fn render(
     channels: &[(&str, &Sample, &pb::ChannelSummary)],
 ) -> Html {
     // A channel is drawn from its sending end, or from its receiving end if the sender is outside the cluster or down.
-    let links = channels
-        .iter()
-        .map(|&(qmgr, sample, channel)| (qmgr, partner(snapshot, channel), sample, channel));
+    let links = channels.iter().map(|&(qmgr, sample, channel)| {
+        (qmgr, partner(snapshot, sample, channel), sample, channel)
+    });
     let links: Vec<_> = links
         .filter(|(_, partner, _, channel)| {
             !partner.is_empty() && (sends(channel) || snapshot.get(partner).is_none())
@@ -96,42 +96,69 @@ pub(super) fn render(
     names.dedup();
     let (positions, height) = layout(names.len());
     let positions: BTreeMap<_, _> = names.into_iter().zip(positions).collect();
-    let mut parallel = BTreeMap::new();
-    let mut taken: Vec<_> = positions.values().copied().collect();
-    let edges = links.iter().map(|&(qmgr, partner, sample, channel)| {
-        let (from, to) = if sends(channel) {
+    let mut bundles = BTreeMap::<_, Vec<_>>::new();
+    for &(qmgr, partner, sample, channel) in &links {
+        let ends = if sends(channel) {
             (qmgr, partner)
         } else {
             (partner, qmgr)
         };
-        let bend = *parallel
-            .entry((from, to))
-            .and_modify(|bend| *bend += 2.0 * BEND)
-            .or_insert(BEND);
-        let (path, arrow, label_at) = curve(positions[from], positions[to], bend, &taken);
+        // A receiver that is paused or stopped holds up its sender.
+        let other_end = snapshot.get(partner).and_then(|it| it.problem_of(channel));
+        let tone = tone(sample, channel);
+        let tone = other_end.map_or(tone, |it| tone.min(super::ui::problem::tone(it)));
+        bundles
+            .entry(ends)
+            .or_default()
+            .push((tone, qmgr, sample, channel, other_end));
+    }
+    let mut taken: Vec<_> = positions.values().copied().collect();
+    let edges = bundles.into_iter().filter_map(|((from, to), mut bundle)| {
+        bundle.sort_by_key(|it| it.0);
+        let &(tone, qmgr, _, worst, other_end) = bundle.first()?;
+        let (path, arrow, label_at) = curve(positions[from], positions[to], BEND, &taken);
         taken.push(label_at);
-        let mut status = channel.state.to_lowercase();
-        if sends(channel) {
+        let state = other_end.map_or_else(|| worst.state.to_lowercase(), |it| it.kind.clone());
+        let (name, mut status) = match (
+            bundle.len(),
+            bundle.iter().filter(|it| it.0 <= Tone::Warn).count(),
+        ) {
+            (1, _) => (worst.name.clone(), state),
+            (all, 0) => (
+                format!("{all} channels"),
+                format!(
+                    "{} running",
+                    bundle.iter().filter(|it| it.3.state == "RUNNING").count()
+                ),
+            ),
+            (all, failing) => (format!("{all} channels"), format!("{failing} failing")),
+        };
+        if sends(worst) {
+            let queues = BTreeMap::from_iter(bundle.iter().map(|it| {
+                (
+                    &it.3.transmission_queue,
+                    it.2.depth_of(&it.3.transmission_queue),
+                )
+            }));
             status += &format!(
                 " · {} waiting",
-                format::compact(sample.depth_of(&channel.transmission_queue) as f64)
+                format::compact(queues.values().sum::<u64>() as f64)
             );
         }
-        let details = format!(
-            "{}: {from} to {to}, {status}\n{}\n{}",
-            channel.name, channel.peer_name, channel.last_error
-        );
-        Edge {
-            name: &channel.name,
+        Some(Edge {
+            details: format!(
+                "{}: {from} to {to}, {status}\n{}\n{}",
+                worst.name, worst.peer_name, worst.last_error
+            ),
+            href: links::channel(qmgr, &worst.name),
             ends: (from, to),
-            href: links::channel(qmgr, &channel.name),
+            name,
             status,
-            details,
-            tone: tone(channel),
+            tone,
             path,
             arrow,
             label_at,
-        }
+        })
     });
     let vertices = positions.iter().map(|(name, at)| {
         let (tone, status) = match snapshot.get(name) {
@@ -213,7 +240,10 @@ fn curve(
     )
 }
 
-pub(super) fn tone(channel: &pb::ChannelSummary) -> Tone {
+pub(super) fn tone(sample: &Sample, channel: &pb::ChannelSummary) -> Tone {
+    if let Some(problem) = sample.problem_of(channel) {
+        return super::ui::problem::tone(problem);
+    }
     match channel.state.as_str() {
         "RUNNING" => Tone::Good,
         "INACTIVE" => Tone::Neutral,
@@ -226,16 +256,26 @@ pub(super) fn sends(channel: &pb::ChannelSummary) -> bool {
     !channel.transmission_queue.is_empty()
 }
 
-/// The queue manager at the other end. Before the channel has connected, that is the only one that defines the opposite end.
-pub(super) fn partner<'a>(snapshot: &'a Snapshot, channel: &'a pb::ChannelSummary) -> &'a str {
+/// The queue manager at the other end of a channel of `own`. Before the channel has connected, that is the only one that defines
+/// the opposite end, if the sender names the receiver's address.
+pub(super) fn partner<'a>(
+    snapshot: &'a Snapshot,
+    own: &Sample,
+    channel: &'a pb::ChannelSummary,
+) -> &'a str {
     if !channel.partner.is_empty() {
         return &channel.partner;
     }
+    let leads_to = |sender: &pb::ChannelSummary, there: &Sample| {
+        let mut addresses = sender.connection_name.split(',');
+        sends(sender) && addresses.any(|it| it.trim().eq_ignore_ascii_case(&there.connection_name))
+    };
     let mut candidates = snapshot.available().filter(|(_, sample)| {
-        sample
+        let mut ends = sample
             .channels
             .iter()
-            .any(|other| other.name == channel.name && sends(other) != sends(channel))
+            .filter(|it| it.name == channel.name && sends(it) != sends(channel));
+        ends.any(|other| leads_to(channel, sample) || leads_to(other, own))
     });
     match (candidates.next(), candidates.next()) {
         (Some((qmgr, _)), None) => qmgr,

@@ -13,11 +13,11 @@ use super::queue;
 use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
 use super::visit::Visit;
 use crate::error::{Error, Result};
-use crate::monitor::{Hold, Sample};
+use crate::monitor::Sample;
 
-fn state(channel: &pb::ChannelSummary) -> Html {
+fn state(sample: &Sample, channel: &pb::ChannelSummary) -> Html {
     ui::row(
-        ui::badge(tone(channel), &channel.state.to_lowercase())
+        ui::badge(tone(sample, channel), &channel.state.to_lowercase())
             + ui::badge(Tone::Bad, "in doubt").only_if(channel.in_doubt),
     )
 }
@@ -34,24 +34,29 @@ fn last_error(sample: &Sample, channel: &pb::ChannelSummary) -> Html {
     ui::tag("small", class, time + &channel.last_error).only_if(!channel.last_error.is_empty())
 }
 
-/// The cause of a hold, and the command that ends it.
-fn explanation(hold: &Hold) -> Html {
-    let command = ui::code_block(&hold.command).only_if(!hold.command.is_empty());
+/// The cause of a problem, and the command that ends it.
+fn explanation(problem: &pb::Problem) -> Html {
+    let command = ui::code_block(&problem.command).only_if(!problem.command.is_empty());
+    let title = if problem.subject.is_empty() {
+        "Why it is not receiving"
+    } else {
+        "Why it is not sending"
+    };
     ui::card(
-        "Why it is not sending",
-        ui::tag("p", "", &hold.text) + command,
+        title,
+        ui::tag("p", "", ui::problem::explanation(problem)) + command,
     )
 }
 
 /// A form for [`control`].
-pub(super) fn form(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Form {
+pub(super) fn form(visit: &Visit, qmgr: &str, channel: &str) -> Form {
     visit
         .form("channels", qmgr)
-        .hidden([("name", channel.name.as_str()), ("from", &visit.page)])
+        .hidden([("name", channel), ("from", &visit.page)])
 }
 
 fn buttons(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Html {
-    let form = || form(visit, qmgr, channel);
+    let form = || form(visit, qmgr, &channel.name);
     let can_connect = sends(channel) || channel.r#type == "RQSTR";
     let can_start = channel.state == "STOPPED"
         || (can_connect && matches!(channel.state.as_str(), "INACTIVE" | "RETRYING"));
@@ -85,13 +90,13 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             "{} on {qmgr}, {} {}",
             channel.r#type,
             if sends(channel) { "to" } else { "from" },
-            Some(partner(&snapshot, channel))
+            Some(partner(&snapshot, sample, channel))
                 .filter(|name| !name.is_empty())
                 .unwrap_or("any partner")
         );
         cells![
             ui::link(&links::channel(qmgr, &channel.name), &channel.name) + ui::detail(direction),
-            state(channel),
+            state(sample, channel),
             sends(channel).then(|| sample.depth_of(&channel.transmission_queue)),
             channel.messages,
             ui::detail(&channel.peer_name) + last_error(sample, channel),
@@ -150,19 +155,21 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
                 .find(|channel| channel.name == name)?,
         ))
     };
-    let own @ (.., channel) = end(qmgr)
+    let own @ (_, sample, channel) = end(qmgr)
         .ok_or_else(|| Error::not_found(format!("{qmgr} has no message channel {name}")))?;
-    let ends = [Some(own), end(partner(&snapshot, channel))]
+    let ends = [Some(own), end(partner(&snapshot, sample, channel))]
         .into_iter()
         .flatten();
+    let problems = ends
+        .clone()
+        .filter_map(|(_, sample, channel)| sample.problem_of(channel));
+    let mut error: Html = problems.map(explanation).collect();
+    if error.is_empty() && is_failing(channel) {
+        error = ui::notice(Tone::Bad, &channel.last_error);
+    }
     let ends: Html = ends
         .map(|(qmgr, sample, channel)| end_card(&visit, qmgr, sample, channel))
         .collect();
-    let status = visit.client().all(qmgr, "CHSTATUS", name).await?;
-    let error = match status.iter().find_map(Hold::of) {
-        Some(hold) => explanation(&hold),
-        None => ui::notice(Tone::Bad, &channel.last_error).only_if(is_failing(channel)),
-    };
     let mut body = error + ui::columns(ends);
     if channel.in_doubt {
         let saved = Command::new("DISPLAY", "CHSTATUS", name).flag("SAVED ALL");
@@ -196,7 +203,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
 fn end_card(visit: &Visit, qmgr: &str, sample: &Sample, channel: &pb::ChannelSummary) -> Html {
     let queue = &channel.transmission_queue;
     let facts = ui::facts(labelled![
-        ("State", state(channel)),
+        ("State", state(sample, channel)),
         ("Type", &channel.r#type),
         ("Partner", &channel.partner),
         ("Connection name", &channel.connection_name),
@@ -233,7 +240,7 @@ fn resolution(visit: &Visit, channel: &pb::ChannelSummary) -> Html {
         ("BACKOUT", "Back out: send the batch again"),
         ("COMMIT", "Commit: the partner has the batch"),
     ];
-    let form = form(visit, visit.qmgr(), channel)
+    let form = form(visit, visit.qmgr(), &channel.name)
         .field(Field::new("outcome", "Outcome", "").select(&outcomes))
         .field(Field::new("typed", &format!("Type {} to confirm", channel.name), "").required())
         .danger("Resolve", "resolve");

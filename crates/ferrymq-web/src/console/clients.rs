@@ -5,6 +5,7 @@ use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 
 use super::connections::Details;
+use super::links;
 use super::page::Page;
 use super::params::queue_url;
 use super::ui::{self, Html, Table, cells};
@@ -34,14 +35,19 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         let queues = handles
             .iter()
             .filter(|handle| handle.get("CONN") == id)
-            .take(HANDLES_MAX)
-            .map(|handle| handle.get("OBJNAME"));
+            .take(HANDLES_MAX);
         let queues: Html = queues
-            .map(|name| {
+            .map(|handle| {
+                let (name, unsettled) = (handle.get("OBJNAME"), handle.get("UNSETTLED"));
+                let locked = ui::link(
+                    &links::messages_in_state(qmgr, name, "locked"),
+                    format!("{unsettled} locked"),
+                );
+                let locked = ui::detail(locked).only_if(!matches!(unsettled, "" | "0"));
                 ui::tag(
                     "div",
                     "",
-                    ui::link(&queue_url("queues/settings", qmgr, name), name),
+                    ui::link(&queue_url("queues/settings", qmgr, name), name) + locked,
                 )
             })
             .collect();

@@ -234,7 +234,7 @@ pub(super) fn table(visit: &Visit, groups: &[Merged<'_>]) -> Table {
     ];
     Table::new("Groups", labels, rows)
         .keyed(keys)
-        .prose(&["Cause"])
+        .prose(&["Cause", "Origin"])
         .numeric(&["Messages"])
         .controls("Actions")
 }

@@ -71,9 +71,13 @@ pub(super) fn dead_letter_tabs(visit: &Visit) -> Html {
     )
 }
 
-/// The end of an id, which is the part that differs between the messages of a queue manager.
+/// The end of an id, which differs between the messages of a queue manager, also across restarts.
 pub(super) fn short_id(id: &str) -> Html {
-    ui::mono(&format!("…{}", &id[id.len().saturating_sub(10)..]))
+    ui::tag(
+        "code",
+        "whole",
+        format!("…{}", &id[id.len().saturating_sub(12)..]),
+    )
 }
 
 /// The page that the menu entry of `section` opens. Not every role may list users.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use axum::body::Body;
 use axum::response::Response;
 use ferrymq_deadletter::cause_label;
-use ferrymq_operations::log_texts;
+use ferrymq_operations::{REMOVED_QUEUE, WantedId, log_texts};
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use futures::future::join_all;
@@ -22,22 +22,24 @@ use crate::documents::LogEntry;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::monitor::Snapshot;
-use crate::selection::optional_id;
 
 /// Entries that an export asks for at once.
 const EXPORT_PAGE: u16 = 10_000;
-const EVENTS: [(&str, &str); 17] = [
+const EVENTS: [(&str, &str); 20] = [
     ("", "Any event"),
     ("backed_out", "backed out"),
     ("cleared", "cleared"),
     ("dead_lettered", "dead lettered"),
     ("discarded", "discarded"),
     ("expired", "expired"),
+    ("failed", "failed"),
     ("faulted", "faulted"),
     ("forwarded", "forwarded"),
+    ("got", "got"),
     ("held", "held"),
     ("lapsed", "lapsed"),
     ("moved", "moved"),
+    ("put", "put"),
     ("quarantined", "quarantined"),
     ("rejected", "rejected"),
     ("removed", "removed"),
@@ -68,11 +70,15 @@ async fn search(
     before: u64,
     limit: u16,
 ) -> Result<Vec<pb::ListAccountResponse>> {
+    let wanted = visit
+        .params
+        .get("id")
+        .map(str::parse::<WantedId>)
+        .transpose()?;
     let request = pb::SearchLogRequest {
         queue_manager: qmgr.to_owned(),
         entries: Some(pb::ListAccountRequest {
             queue: visit.params.owned("queue"),
-            message_id: optional_id(visit.params.get("id"))?,
             since_ms: moment(visit, "from")?.unwrap_or(0),
             newest: limit.into(),
             before,
@@ -81,6 +87,8 @@ async fn search(
         event: visit.params.owned("event"),
         user: visit.params.owned("user"),
         until_ms: moment(visit, "until")?,
+        ids: wanted.map(|it| it.ids).unwrap_or_default(),
+        after: None,
     };
     visit.client().search_log(request).await
 }
@@ -158,10 +166,8 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let snapshot = visit.samples();
     let mut previous = "";
     let rows = entries.iter().map(|(qmgr, entry)| {
-        // Making a delayed message due has no undo.
-        let is_made_due = entry.reason == "retried" && entry.from == entry.to;
         let is_first_of_operation =
-            !is_made_due && std::mem::replace(&mut previous, &entry.operation) != entry.operation;
+            std::mem::replace(&mut previous, &entry.operation) != entry.operation;
         row(
             &visit,
             &snapshot,
@@ -174,11 +180,11 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         "Time", "Event", "Queue", "Reason", "By", "Message", "Actions",
     ];
     let table = Table::new("Message log", labels, rows)
-        .prose(&["Reason", "By"])
+        .prose(&["Queue", "Reason", "By"])
         .controls("Actions")
         .or_empty(
             "No log entries match",
-            "The log records each message that leaves a queue other than by a committed get. When it is full, it drops old entries.",
+            "The log records each message that leaves a queue other than by a committed get, and all traffic of queues with MSGLOG(YES). When it is full, it drops old entries.",
         );
     let title = format!("Message log of {place}");
     let card = ui::card_with(&title, export.only_if(!entries.is_empty()) + older, table);
@@ -218,23 +224,45 @@ fn row(
     let id = hex::encode(&entry.message_id);
     let history = visit.params.only(&["qmgr"]).with("id", &id);
     let [from, to, detail] = log_texts(&entry.from, &entry.to, &entry.detail);
-    // An entry has only the hash of its cause, so the numbers are unknown.
+    // An entry of an earlier release has only the hash of its cause, so the numbers are unknown.
     let group = snapshot
         .cause(qmgr, entry.cause_hash)
-        .filter(|text| !text.is_empty() && detail.is_empty());
-    let detail = group.map_or_else(
-        || format::shorten(detail, 160),
-        |text| format!("Group: {}", cause::headline(&cause_label(text), 160)),
-    );
+        .filter(|text| !text.is_empty());
+    let cause = match group {
+        Some(text) if entry.cause.is_empty() => {
+            format!("Group: {}", cause::headline(&cause_label(text), 160))
+        }
+        Some(_) | None => cause::headline(&entry.cause, 160),
+    };
     cells![
         ui::time(entry.time_ms) + member.map(|name| ui::detail(format!("on {name}"))),
         ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
         Html::from(from) + ui::detail(format!("to {to}")).only_if(!to.is_empty()),
-        Html::from(detail) + ui::detail(ui::reason(entry.reason_code)),
+        Html::from(cause)
+            + ui::detail(format::shorten(detail, 160))
+            + ui::detail(ui::reason(entry.reason_code)),
         &entry.who,
         ui::link(&history.url(&visit.page), links::short_id(&id)),
-        actions::undo_button(visit, qmgr, &entry.operation, member.is_some()).only_if(offers_undo),
+        if !entry.operation.is_empty() {
+            actions::undo_button(visit, qmgr, &entry.operation, member.is_some())
+                .only_if(offers_undo && can_be_undone(entry))
+        } else {
+            let removed = Params::default()
+                .with("qmgr", qmgr)
+                .with("queue", REMOVED_QUEUE)
+                .with("id", &id);
+            let restore = Html::from(actions::form(visit, &removed).button("Restore", "restore"));
+            restore.only_if(entry.to == REMOVED_QUEUE && visit.may_move(qmgr, REMOVED_QUEUE))
+        },
     ]
+}
+
+/// An edit, a restore, a permanent discard and the end of a delay cannot.
+fn can_be_undone(entry: &pb::ListAccountResponse) -> bool {
+    match entry.reason.as_str() {
+        "retried" | "moved" => entry.from != entry.to && !entry.detail.starts_with("edited"),
+        reason => reason == "removed" && entry.to == REMOVED_QUEUE,
+    }
 }
 
 /// All matching entries, newest first, one JSON object per line. A failure halfway aborts the response.

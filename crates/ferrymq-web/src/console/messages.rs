@@ -359,5 +359,16 @@ fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
     };
     let queue = ui::link(&queue_url("queues/status", visit.qmgr(), name), name);
     let place = ui::note(Html::from("Dead letters on ") + queue + format!(" of {}", visit.qmgr()));
-    Page::new(title, place + body).under(&visit.url("dead-letters"), "Dead letters")
+    let mut groups = snapshot
+        .get(visit.qmgr())
+        .into_iter()
+        .flat_map(|it| &it.groups);
+    let group = groups.find(|it| {
+        it.queue == name
+            && it.cause_hash == Some(hash)
+            && it.origin_queue == visit.params.text("origin")
+    });
+    Page::new(title, place + body)
+        .under(&visit.url("dead-letters"), "Dead letters")
+        .action(group.map(|it| super::rules::button_for_group(visit, it)))
 }

@@ -20,7 +20,7 @@ mod correlation;
 mod coverage;
 mod dead_letters;
 mod edit;
-mod find;
+pub(crate) mod find;
 mod history;
 mod jobs;
 mod links;

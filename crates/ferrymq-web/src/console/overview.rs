@@ -65,7 +65,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let charts = CHARTS
         .into_iter()
         .map(|(title, metric)| history::card(&visit, &snapshot, title, &metric));
-    let body = stats + attention::card(&visit, &snapshot) + ui::columns(charts.collect::<Html>());
+    let body = stats + attention::cards(&visit, &snapshot) + ui::columns(charts.collect::<Html>());
     Ok(Page::new("Overview", body)
         .action(visit.qmgr_filter())
         .live())

@@ -3,6 +3,7 @@
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::problems::HIGH_PERCENT;
 
 use super::actions;
 use super::page::Page;
@@ -10,7 +11,7 @@ use super::params::{queue_url, url};
 use super::ui::{self, Form, Html, Tone, chart, format, labelled};
 use super::visit::Visit;
 use crate::error::{Error, Result};
-use crate::monitor::{HIGH_PERCENT, Metric};
+use crate::monitor::Metric;
 use crate::mqsc::Object;
 
 /// The frame that the pages of a local queue share.

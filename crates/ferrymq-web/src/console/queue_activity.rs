@@ -4,7 +4,7 @@ use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::connections::Details;
-use super::ui::{self, Html, Table, cells, chart, format};
+use super::ui::{self, Html, Table, Tone, cells, chart, format};
 use super::visit::{ROWS, Visit};
 use crate::monitor::Metric;
 
@@ -25,10 +25,6 @@ pub(super) fn rates(visit: &Visit, queue: &str) -> Html {
 
 pub(super) async fn consumers(visit: &Visit, queue: &pb::QueueSummary) -> Html {
     let title = "Consumers";
-    if queue.input_handles == 0 {
-        let advice = "No application has this queue open for input.";
-        return ui::card(title, ui::empty("No consumers", advice));
-    }
     let client = visit.client();
     let command = Command::new("DISPLAY", "QSTATUS", &queue.name)
         .set("TYPE", "HANDLE")
@@ -38,37 +34,52 @@ pub(super) async fn consumers(visit: &Visit, queue: &pb::QueueSummary) -> Html {
         Ok(found) => found,
         Err(error) => return ui::card(title, ui::error_notice(&error)),
     };
-    handles.retain(|handle| matches!(handle.get("INPUT"), "SHARED" | "EXCL"));
+    handles.retain(|handle| !handle.get("GETS").is_empty());
+    if handles.is_empty() && queue.input_handles == 0 {
+        let advice = "No application has this queue open for input, or holds one of its messages.";
+        return ui::card(title, ui::empty("No consumers", advice));
+    }
     let shown = &handles[..handles.len().min(ROWS.into())];
     let rows = shown.iter().map(|handle| {
         let id = handle.get("CONN");
+        let number = |keyword| handle.get(keyword).parse::<u64>().unwrap_or(0);
+        let oldest = ui::detail(format!(
+            "oldest {}",
+            format::duration(number("UNSETAGE") * 1000)
+        ));
         cells![
-            Html::from(handle.get("APPLTAG")) + ui::detail(id),
-            Html::from(handle.get("USERID")) + details.certificate(id),
-            handle.get("CONNAME"),
-            if handle.get("INPUT") == "EXCL" {
-                "Exclusive"
-            } else {
-                "Shared"
-            },
+            Html::from(handle.get("APPLTAG"))
+                + ui::detail(id)
+                + ui::badge(Tone::Info, "Exclusive").only_if(handle.get("INPUT") == "EXCL"),
+            Html::from(handle.get("USERID"))
+                + details.certificate(id)
+                + ui::detail(handle.get("CONNAME")),
+            number("GETRATE"),
+            number("GETS"),
+            number("BACKOUTS"),
+            Html::from(number("UNSETTLED")) + oldest.only_if(number("UNSETTLED") > 0),
             details.connected(id),
             details.unit_of_work(id),
         ]
     });
     let labels = [
         "Application",
-        "User and certificate",
-        "Address",
-        "Input",
+        "User and address",
+        "Gets/min",
+        "Gets",
+        "Backouts",
+        "Unsettled",
         "Connected",
         "Open unit of work",
     ];
     let table = Table::new(title, labels, rows)
         .keyed(shown.iter().map(|handle| handle.get("CONN").to_owned()))
+        .numeric(&labels[2..6])
         .prose(&labels[..2]);
     let more = (handles.len() > shown.len())
         .then(|| ui::note(format!("{} of {}", shown.len(), handles.len())));
-    let unnamed = u64::from(queue.input_handles).saturating_sub(handles.len() as u64);
+    let unnamed = u64::from(queue.input_handles)
+        .saturating_sub(handles.iter().filter(|it| it.get("INPUT") != "NO").count() as u64);
     let unnamed = (unnamed > 0).then(|| {
         ui::note(format!(
             "{} without a client session: a channel, or a single get that is waiting.",

@@ -1,11 +1,12 @@
 //! Rules that set the behaviour of the dead-letter service and the poison service for each message operation.
 
 use axum::response::Redirect;
+use ferrymq_deadletter::cause_label;
 use ferrymq_mqsc::Command;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::change_preview;
+use super::change_preview::{self, SERVICED};
 use super::page::Page;
 use super::params::url;
 use super::settings;
@@ -50,6 +51,7 @@ const SETTINGS: &[Setting] = &[
     Text("ORIGQ", "Origin queue", "*"),
     Text("CAUSE", "Cause", "*"),
     Text("REASON", "Reason code", "*"),
+    Text("SELECTOR", "Selector", ""),
     Heading("Dead-letter service"),
     Choice("DLQACT", "Action", DEAD_LETTER_ACTIONS),
     Text("MAXCYCLES", "Cycles", "2"),
@@ -180,6 +182,37 @@ fn row(visit: &Visit, rule: &Object, hits: &pb::ListRuleHitsResponse) -> [Html; 
     ]
 }
 
+/// A button for the form of a new rule that retries the dead letters of a group.
+pub(super) fn button_for_group(visit: &Visit, group: &pb::DeadGroup) -> Html {
+    let (snapshot, hash) = (
+        visit.samples(),
+        format!("{:016x}", group.cause_hash.unwrap_or(0)),
+    );
+    let label = cause_label(&group.cause);
+    let is_plain = (1..=100).contains(&label.len())
+        && label.trim() == label
+        && !label.contains(['\n', '*', '?']);
+    let kind = snapshot
+        .get(visit.qmgr())
+        .and_then(|it| it.queue(&group.queue))
+        .map(|it| it.kind.as_str());
+    let pairs = [
+        ("qmgr", visit.qmgr()),
+        ("ORIGQ", &group.origin_queue),
+        ("CAUSE", if is_plain { &label } else { &hash }),
+        ("DLQACT", "RETRY"),
+        (
+            SERVICED,
+            if matches!(kind, Some("local" | "backout")) {
+                &group.queue
+            } else {
+                ""
+            },
+        ),
+    ];
+    ui::button(&url("rules/rule", &pairs), "Make a rule").only_if(visit.is_administrator())
+}
+
 pub(super) async fn edit(visit: Visit) -> Result<Page> {
     let rule = settings::existing(&visit, "DLQRULE").await?;
     let name = visit.field("name", "Name");
@@ -205,7 +238,23 @@ pub(super) async fn preview(visit: Visit) -> Result<Page> {
 
 pub(super) async fn save(visit: Visit) -> Result<Redirect> {
     let command = command(visit.clone()).await?;
-    visit.execute(command, &visit.url("rules")).await
+    let (client, qmgr) = (visit.client(), visit.qmgr());
+    let Some(queue) = visit
+        .params
+        .get(SERVICED)
+        .filter(|_| visit.params.text("action") != "delete")
+    else {
+        return visit.execute(command, &visit.url("rules")).await;
+    };
+    let saved = client.execute(qmgr, command).await?.lines.swap_remove(0);
+    let serviced = client
+        .execute(qmgr, change_preview::service(queue))
+        .await?
+        .lines
+        .join("\n");
+    visit
+        .done(format!("{saved}\n{serviced}"), &visit.url("rules"))
+        .await
 }
 
 /// The command that the submitted form stands for.

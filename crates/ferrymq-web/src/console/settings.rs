@@ -64,7 +64,15 @@ pub(super) fn editor(
         ),
         None => (
             format!("New {lower}"),
-            form().field(name.required()).primary("Preview", "define"),
+            form()
+                .hidden(
+                    visit
+                        .params
+                        .only(&[super::change_preview::SERVICED])
+                        .pairs(),
+                )
+                .field(name.required())
+                .primary("Preview", "define"),
         ),
     };
     let delete = named().danger(&format!("Delete {lower}"), "delete");

@@ -7,6 +7,7 @@ use super::dead_letters;
 use super::links;
 use super::ui::{self, Html, Tone, cause, format};
 use super::visit::Visit;
+use crate::documents;
 
 /// The states by which a list can be filtered, with their labels.
 pub(super) const FILTERS: [(&str, &str); 6] = [
@@ -56,9 +57,16 @@ pub(super) fn failure(message: &Message) -> Html {
 pub(super) async fn notice(visit: &Visit, message: &Message) -> Html {
     let due = ui::time(message.due_ms);
     let explanation = match message.state.as_str() {
-        "locked" => Html::from(
-            "Locked: an application's open unit of work, a browse or a channel is using this message. It cannot be moved or exported until it is released.",
-        ),
+        "locked" => {
+            let holder = documents::non_empty(&message.holder)
+                .unwrap_or_else(|| "an open unit of work, a browse or a channel".to_owned());
+            Html::from(format!(
+                "Locked by {holder}. It cannot be moved or exported until it is released. "
+            )) + ui::link(
+                &super::params::queue_url("queues/status", visit.qmgr(), &message.queue),
+                "View the queue's consumers",
+            )
+        }
         "delayed" => {
             Html::from("Delayed: this message failed, and is delivered again at ") + due + "."
         }

@@ -6,6 +6,7 @@ use axum::response::Response;
 use ferrymq_authority::Permission;
 use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::problems::DISK_LOW_BYTES;
 use futures::future::join_all;
 
 use super::page::Page;
@@ -14,7 +15,6 @@ use super::ui::{self, Html, Table, Tone, cells, format};
 use super::visit::Visit;
 use crate::download::download;
 use crate::error::{Error, Result};
-use crate::monitor::DISK_LOW_BYTES;
 use crate::runtime::now_ms;
 
 /// How long the page waits for a node.

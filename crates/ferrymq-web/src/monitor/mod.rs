@@ -3,7 +3,6 @@
 
 mod events;
 mod history;
-mod holds;
 mod sample;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_authority::Permission;
 use ferrymq_objects::Authority;
-use ferrymq_operations::{Operations as _, Transport as _, origin_text, queue_text};
+use ferrymq_operations::{Operations as _, Survey, latest_index, origin_text, queue_text};
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -23,9 +22,9 @@ use crate::error::{Error, Result};
 use crate::node::Principal;
 use crate::runtime::Tasks;
 pub(crate) use events::Events;
+pub(crate) use ferrymq_operations::{Rates, is_of_applications, is_system};
 pub(crate) use history::{Metric, Point};
-pub(crate) use holds::Hold;
-pub(crate) use sample::{HIGH_PERCENT, Rates, Sample, is_managed, is_of_applications, is_system};
+pub(crate) use sample::Sample;
 
 /// The sampling interval while somebody watches.
 pub(crate) const LIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,9 +42,6 @@ const ALWAYS_SAMPLED_NODES_MAX: usize = 9;
 const IN_USE: Duration = Duration::from_secs(60 * 60);
 /// How long the first page after a pause in sampling waits for samples.
 const RESUME_WAIT: Duration = Duration::from_secs(3);
-
-/// The threshold of the shipped Prometheus alert.
-pub(crate) const DISK_LOW_BYTES: u64 = 2 << 30;
 
 /// The latest sample of each queue manager, or why there is none; and the uniform clusters.
 #[derive(Debug)]
@@ -150,10 +146,7 @@ impl Tracker {
 pub(crate) struct Monitor {
     client: Client,
     tasks: Tasks,
-    members: Mutex<Option<pb::ListMembersResponse>>,
-    replica_sets: Mutex<Vec<pb::ReplicaSet>>,
-    /// Nodes with less than [`DISK_LOW_BYTES`], and their free bytes.
-    low_disks: Mutex<Vec<(String, u64)>>,
+    survey: Mutex<Option<Survey>>,
     uniform_clusters: Mutex<Arc<[pb::UniformCluster]>>,
     trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
     watched: Mutex<Instant>,
@@ -166,9 +159,7 @@ impl Monitor {
         let monitor = Arc::new(Self {
             client,
             tasks,
-            members: Mutex::default(),
-            replica_sets: Mutex::default(),
-            low_disks: Mutex::default(),
+            survey: Mutex::default(),
             uniform_clusters: Mutex::default(),
             trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
             watched: Mutex::new(Instant::now()),
@@ -176,7 +167,7 @@ impl Monitor {
             events: Events::new(),
         });
         monitor.tasks.spawn(Arc::clone(&monitor).follow_members());
-        monitor.tasks.spawn(Arc::clone(&monitor).follow_disks());
+        monitor.tasks.spawn(Arc::clone(&monitor).follow_nodes());
         monitor
             .tasks
             .spawn(Arc::clone(&monitor).follow_queue_managers());
@@ -184,7 +175,11 @@ impl Monitor {
     }
 
     fn is_paused(&self) -> bool {
-        let nodes = self.members.lock().as_ref().map(|it| it.members.len());
+        let nodes = self
+            .survey
+            .lock()
+            .as_ref()
+            .map(|it| it.members.members.len());
         nodes > Some(ALWAYS_SAMPLED_NODES_MAX)
             && self.visited.lock().is_none_or(|at| at.elapsed() >= IN_USE)
     }
@@ -208,47 +203,50 @@ impl Monitor {
         }
     }
 
-    async fn follow_disks(self: Arc<Self>) {
+    async fn follow_nodes(self: Arc<Self>) {
         loop {
             sleep(IDLE_INTERVAL).await;
-            let members = self.members().filter(|_| !self.is_paused());
-            let members = members.unwrap_or_default().members.into_iter();
-            let reads: Vec<_> = members.map(|member| self.low_disk(member)).collect();
-            let low = join_all(reads).await.into_iter().flatten().collect();
-            *self.low_disks.lock() = low;
+            let known = self.survey.lock().clone();
+            if let Some(mut asked) = known.filter(|_| !self.is_paused()) {
+                asked.ask_nodes(&self.client.clone().impatient()).await;
+                self.survey
+                    .lock()
+                    .get_or_insert_default()
+                    .adopt_nodes(asked);
+            }
         }
     }
 
-    async fn low_disk(&self, member: pb::Member) -> Option<(String, u64)> {
-        if member.role == "unreachable" {
-            return None;
-        }
-        let request = pb::DescribeNodeRequest {
-            node: member.name.clone(),
-        };
-        let report = timeout(SAMPLE_TIMEOUT, self.client.call(request)).await;
-        let free = report.ok()?.ok()?.disk_free_bytes?;
-        (free < DISK_LOW_BYTES).then_some((member.name, free))
-    }
-
-    pub(crate) fn low_disks(&self) -> Vec<(String, u64)> {
-        self.low_disks.lock().clone()
+    /// The cluster's problems, from the latest samples.
+    pub(crate) fn problems(&self, snapshot: &Snapshot) -> Vec<pb::Problem> {
+        let reports = snapshot.0.iter().map(|(name, sample)| {
+            (
+                name.clone(),
+                sample
+                    .as_ref()
+                    .map(|it| it.problems.clone())
+                    .map_err(ToString::to_string),
+            )
+        });
+        self.survey
+            .lock()
+            .as_ref()
+            .map(|it| it.problems(reports))
+            .unwrap_or_default()
     }
 
     async fn read_members(&self) {
         // The local node answers these, and fails only while it stops.
-        if let Ok(sets) = self.client.replica_sets("").await {
-            *self.replica_sets.lock() = sets;
-        }
         if let Ok(clusters) = self.client.uniform_clusters().await {
             *self.uniform_clusters.lock() = clusters.into();
         }
-        if let Ok(members) = self.client.members().await {
-            self.set_members(members);
+        if let Ok(survey) = Survey::take(&self.client).await {
+            self.set_survey(survey);
         }
     }
 
-    fn set_members(&self, members: pb::ListMembersResponse) {
+    fn set_survey(&self, mut survey: Survey) {
+        let members = &survey.members;
         let mut trackers = self.trackers.lock();
         let names = members
             .members
@@ -262,9 +260,14 @@ impl Monitor {
                 )
             })
             .collect();
-        let mut known = self.members.lock();
-        self.events.compare_members(known.as_ref(), &members);
-        *known = Some(members);
+        let mut known = self.survey.lock();
+        self.events
+            .compare_members(known.as_ref().map(|it| &it.members), members);
+        if let Some(before) = known.take() {
+            survey.needed = latest_index(&before.members.members);
+            survey.adopt_nodes(before);
+        }
+        *known = Some(survey);
     }
 
     async fn follow_queue_managers(self: Arc<Self>) {
@@ -364,11 +367,7 @@ impl Monitor {
     }
 
     pub(crate) fn members(&self) -> Option<pb::ListMembersResponse> {
-        self.members.lock().clone()
-    }
-
-    pub(crate) fn replica_sets(&self) -> Vec<pb::ReplicaSet> {
-        self.replica_sets.lock().clone()
+        self.survey.lock().as_ref().map(|it| it.members.clone())
     }
 
     /// The last hour of a metric.

@@ -13,6 +13,7 @@ use axum::extract::FromRequestParts;
 use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
+use axum::response::AppendHeaders;
 use axum::response::Response;
 use ferrymq_authority::Permission;
 use ferrymq_proto::v1;
@@ -149,6 +150,18 @@ impl<S: Sync> FromRequestParts<S> for Caller {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, StatusCode> {
         parts.extensions.remove().ok_or(StatusCode::UNAUTHORIZED)
     }
+}
+
+/// A header for each warning of an MQSC command, such as a missing target.
+fn warnings(
+    report: &ferrymq_proto::admin_v1::RunMqscResponse,
+) -> AppendHeaders<Vec<(&'static str, String)>> {
+    let lines = report.lines.iter().filter(|it| {
+        it.split_once(": ")
+            .is_some_and(|(id, _)| id.starts_with("FMQ") && id.ends_with('W'))
+    });
+    let ascii = |line: &String| line.replace(|it: char| !(' '..='~').contains(&it), "?");
+    AppendHeaders(lines.map(|it| ("ferrymq-warning", ascii(it))).collect())
 }
 
 fn check_csrf_header(request: &Parts) -> Result<()> {

@@ -11,9 +11,9 @@ use crate::parse;
 pub(crate) enum ClusterCommand {
     /// List the cluster's nodes, as seen by the connected node
     Members,
-    /// Report problems of nodes, replicas, stores and channels; exits with status 1 if there are any
+    /// List all problems with their causes and remedies; exits with status 1 if one is critical
     Health {
-        /// Ignore messages that no channel is sending, as when checking whether a node may restart
+        /// Ignore queues and channels, as when checking whether a node may restart
         #[arg(long)]
         skip_channels: bool,
     },

@@ -98,7 +98,8 @@ pub(crate) enum DlqCommand {
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// Show the message log: dead-lettering, expiry, and the actions of rules and operators
+    /// The same as `ferrymq log messages`
+    #[command(hide = true)]
     Log(AccountArgs),
     /// Retry dead letters in the background, with canary batches [default: list]
     Jobs {

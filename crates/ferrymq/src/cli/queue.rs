@@ -12,14 +12,23 @@ pub(crate) enum QueueCommand {
         /// Only names that begin with this; SYSTEM lists the system queues
         prefix: Option<String>,
     },
-    /// Show all attributes of a queue
+    /// Show a queue's depth, age and consumers, and the settings that differ from the defaults
     Show {
         /// Queue name, case-sensitive
         #[arg(value_parser = parse::name::<QueueName>)]
         name: QueueName,
+        /// Show all attributes, as JSON always does
+        #[arg(long)]
+        all: bool,
     },
     /// Create a local queue whose messages are persistent by default
     Create(CreateQueueArgs),
+    /// Delete a queue of any type that is empty and not open
+    Delete {
+        /// Queue name, case-sensitive
+        #[arg(value_parser = parse::name::<QueueName>)]
+        name: QueueName,
+    },
 }
 
 #[derive(Debug, Args)]

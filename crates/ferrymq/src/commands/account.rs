@@ -1,4 +1,4 @@
-//! `ferrymq log account`, `ferrymq dlq log`: what became of messages but for committed gets.
+//! `ferrymq log messages`.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::invocation::{Connected, Invocation, since_ms};
 use crate::layout::{Table, document, given, or_dash, table, time};
 use crate::parse;
 
-fn document(entry: &ListAccountResponse) -> impl Serialize {
+pub(super) fn document(entry: &ListAccountResponse) -> impl Serialize {
     let mqrc = (entry.reason_code != 0).then_some(entry.reason_code);
     document! {
         number: entry.number,
@@ -30,6 +30,7 @@ fn document(entry: &ListAccountResponse) -> impl Serialize {
         cause_hash: (entry.cause_hash != 0).then(|| format!("{:016x}", entry.cause_hash)),
         operation: given(&entry.operation),
         detail: given(&entry.detail),
+        cause: given(&entry.cause),
     }
 }
 
@@ -46,8 +47,25 @@ fn table(entries: &[ListAccountResponse]) -> Table {
         "CODE" => or_dash((entry.reason_code != 0).then_some(entry.reason_code)),
         "WHO" => entry.who,
         "OPERATION" => or_dash(given(&entry.operation)),
-        "DETAIL" => or_dash(given(detail)),
+        "DETAIL" => details(&[detail, &entry.cause]),
     })
+}
+
+/// One cell for all parts that are not empty.
+pub(super) fn details(parts: &[&str]) -> String {
+    or_dash(given(
+        &Vec::from_iter(parts.iter().copied().filter_map(given)).join("; "),
+    ))
+}
+
+/// All that an entry says apart from its time, event, source and user.
+pub(super) fn explanation(entry: &ListAccountResponse) -> String {
+    let [_, to, detail] = log_texts(&entry.from, &entry.to, &entry.detail);
+    let to = given(to).map(|to| format!("to {to}"));
+    let code = (entry.reason_code != 0).then(|| ReasonCode::new(entry.reason_code).to_string());
+    let operation = given(&entry.operation).map(|id| format!("operation {id}"));
+    let [to, code, operation] = [to, code, operation].map(Option::unwrap_or_default);
+    details(&[&to, detail, &code, &entry.cause, &operation])
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Result<(), Failure> {
@@ -69,8 +87,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     };
     let mut entries = admin.stream(wanted).await?;
     let output = &mut invocation.output;
-    let mut page = Vec::new();
+    let (mut page, mut has_entries) = (Vec::new(), false);
     while let Some(entry) = entries.next().await? {
+        has_entries = true;
         if args.cause.is_some() && !causes.contains(&entry.cause_hash) {
             continue;
         }
@@ -90,12 +109,21 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     if output.is_text() {
         let queue_manager = connected.queue_manager();
         let log = admin.call(DescribeLogRequest { queue_manager }).await?;
-        output.remark(&reach(&log));
+        // The categories leave out the entries of MSGLOG.
+        if !(has_entries && log.categories.is_empty()) {
+            output.remark(&reach(&log));
+        }
+        if let Some(id) = &args.id {
+            output.remark(&format!(
+                "`ferrymq find {}` also searches the queues, and all queue managers",
+                id_text(id)
+            ));
+        }
     }
     Ok(())
 }
 
-/// The hashes that `--cause` selects. Log entries store only the hash, so partial text is looked up in the dead-letter groups.
+/// The hashes that `--cause` selects. Log entries store only the start of the text, so partial text is looked up in the dead-letter groups.
 async fn cause_hashes(
     invocation: &mut Invocation,
     connected: &Connected,

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ferrymq_client::admin_wire::{CreateClusterBackupRequest, DescribeBackupRequest};
 use ferrymq_cluster::backup::{
-    BackupError, BackupReport, Cut, Freshness, Manifest, list_backups, restore_backup,
+    BackupError, BackupReport, Cut, Freshness, Manifest, list_backups, parts_in, restore_backup,
     verify_backup,
 };
 use ferrymq_operations::{Operations as _, Transport as _};
@@ -154,11 +154,7 @@ pub(crate) async fn run(
             }
         }
         BackupCommand::List { directory } => list(invocation, &directory),
-        BackupCommand::Verify { directory } => {
-            let report = verify_backup(&directory)?;
-            say(invocation, &directory, &report, None)?;
-            FreshnessDocument::read(&directory)?.check()
-        }
+        BackupCommand::Verify { directory } => verify(invocation, &directory),
         BackupCommand::Restore {
             directory,
             data_dir,
@@ -169,6 +165,30 @@ pub(crate) async fn run(
             say(invocation, &directory, &report, Some(&data_dir))
         }
     }
+}
+
+/// One backup, or each part of a cluster backup that is on this machine.
+fn verify(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
+    let mut parts = Vec::from_iter(parts_in(directory));
+    parts.sort();
+    let is_of_cluster = !parts.is_empty();
+    parts.extend((!is_of_cluster).then(|| directory.to_owned()));
+    let (mut result, mut absent, mut present) = (Ok(()), Vec::new(), Vec::new());
+    for part in &parts {
+        let (report, freshness) = (verify_backup(part)?, FreshnessDocument::read(part)?);
+        say(invocation, part, &report, None)?;
+        result = result.and(freshness.check());
+        present.push(report.manifest.node);
+        absent = freshness.cut.map(|it| it.nodes).unwrap_or_default();
+    }
+    absent.retain(|it| !present.contains(it));
+    if is_of_cluster && !absent.is_empty() {
+        invocation.output.remark(&format!(
+            "the parts of {} are not here; verify them on their machines",
+            absent.join(", ")
+        ));
+    }
+    result
 }
 
 fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {

@@ -2,6 +2,7 @@
 
 mod inspect;
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use ferrymq_journal::{Writers, replace_file};
@@ -33,6 +34,7 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
         CertCommand::Inspect { file } => return inspect::inspect(invocation, file),
         CertCommand::MatchPeer { peer } => return inspect::match_peer(invocation, peer),
         CertCommand::Revoke { file, dir } => return revoke(invocation, &file, &dir),
+        CertCommand::Renew { file, dir } => return renew(invocation, &file, &dir, validity),
         CertCommand::Ca { dn, dir } => {
             let validity = Validity::days(now(), AUTHORITY_DAYS_DEFAULT);
             let issued = Authority::create(&parse_subject(&dn)?, validity)?;
@@ -68,6 +70,36 @@ fn misplaced_unit(subject: &DistinguishedName) -> Option<&str> {
     let mut units = units.filter_map(|unit| unit.value.as_deref()).enumerate();
     let (position, unit) = units.find(|(_, it)| ["Applications", "Administrators"].contains(it))?;
     (position > 0).then_some(unit)
+}
+
+fn renew(
+    invocation: &mut Invocation,
+    certificate: &Path,
+    dir: &Path,
+    validity: Validity,
+) -> Result<(), Failure> {
+    let pem = authority(dir)?.renew(
+        certificate,
+        &dir.join(format!("{AUTHORITY_NAME}.crl")),
+        validity,
+    )?;
+    let target = certificate
+        .canonicalize()
+        .map_err(cannot("read", certificate))?;
+    let mode = target
+        .metadata()
+        .map_err(cannot("read", certificate))?
+        .permissions()
+        .mode();
+    replace_file(&target, Writers::Many, Some(mode), |it| {
+        it.write_all(pem.as_bytes())
+    })
+    .map_err(cannot("write", certificate))?;
+    let not_after = validity.not_after.to_string();
+    let text = format!("{} is valid until {not_after}", certificate.display());
+    invocation
+        .output
+        .answer(&text, &document! { certificate, not_after })
 }
 
 fn revoke(invocation: &mut Invocation, certificate: &Path, dir: &Path) -> Result<(), Failure> {

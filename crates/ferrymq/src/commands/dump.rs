@@ -1,15 +1,34 @@
-//! `ferrymq dump --all`: every message, for a machine to read.
+//! `ferrymq dump`: every message, for a machine to read.
 
+use ferrymq_mqsc::Command;
 use ferrymq_operations::{Message, Operations as _};
+use ferrymq_types::QueueName;
 
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::message::{Decoding, Place, document};
 use crate::output::plural;
 
-pub(crate) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
+pub(crate) async fn run(
+    invocation: &mut Invocation,
+    queue: Option<&QueueName>,
+) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let mut messages = connected.admin().dump(&connected.queue_manager()).await?;
+    let queue = queue.map_or("", QueueName::as_str);
+    if !queue.is_empty() {
+        // A misspelt name must not look like an empty queue.
+        super::sugar::display(
+            &connected,
+            queue,
+            Command::new("DISPLAY", "QLOCAL", queue),
+            0,
+        )
+        .await?;
+    }
+    let mut messages = connected
+        .admin()
+        .dump(&connected.queue_manager(), queue)
+        .await?;
     let mut written: u64 = 0;
     while let Some(found) = messages.next().await? {
         let message = Message::new(found.message.unwrap_or_default());

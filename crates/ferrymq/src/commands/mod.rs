@@ -15,6 +15,7 @@ mod data_owner;
 mod dev;
 mod dlq;
 mod dump;
+mod find;
 mod get;
 mod holds;
 mod init;
@@ -35,7 +36,9 @@ mod serve;
 mod status;
 mod store;
 mod sugar;
+mod tail;
 mod team;
+mod top;
 mod topics;
 
 mod xa;
@@ -177,6 +180,9 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Reply(args) => reply::run(invocation, args).await,
         Command::Pub(args) => topics::publish(invocation, *args).await,
         Command::Sub(args) => topics::subscribe(invocation, *args).await,
+        Command::Find(args) => Box::pin(find::run(invocation, &args)).await,
+        Command::Top(args) => Box::pin(top::run(invocation, &args)).await,
+        Command::Tail(args) => Box::pin(tail::run(invocation, &args)).await,
         Command::Queue(command) => queue::run(invocation, command).await,
         Command::Xa(command) => xa::run(invocation, command).await,
         Command::Channel(command) => channel::run(invocation, command).await,
@@ -190,7 +196,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Ccdt(command) => Box::pin(ccdt::run(invocation, command)).await,
         Command::Context(command) => context::run(invocation, command),
         Command::Rc(args) => rc::run(invocation, &args),
-        Command::Dump(_) => dump::run(invocation).await,
+        Command::Dump(args) => dump::run(invocation, args.queue.as_ref()).await,
         Command::Dlq(command) => Box::pin(dlq::run(invocation, command)).await,
         Command::Move(args) => {
             let (from, to) = (Some(&args.queue), To::Target(args.target.to_string()));
@@ -241,6 +247,7 @@ fn action(command: &Command, matches: &ArgMatches) -> String {
         Command::Browse(args) => args.queue.to_string(),
         Command::Request(args) => args.queue.to_string(),
         Command::Reply(args) => args.queue.to_string(),
+        Command::Tail(args) => args.queue.to_string(),
         Command::Pub(args) => args.topic.clone(),
         Command::Sub(args) => args.topic.clone(),
         Command::Channel(ChannelCommand::Start { name } | ChannelCommand::Stop { name }) => {
@@ -285,6 +292,8 @@ fn limit(cli: &Cli) -> Option<Duration> {
             Command::Mqsc(_)
             | Command::Config(ConfigCommand::Apply { .. } | ConfigCommand::Import { .. })
             | Command::Dump(_)
+            | Command::Top(_)
+            | Command::Tail(_)
             | Command::Log(_)
             | Command::Auth(AuthCommand::User(_))
             | Command::Backup(_)

@@ -8,13 +8,12 @@ use std::time::{Duration, Instant};
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{RecoverFromCopyRequest, ReplicaSet};
 use ferrymq_mqsc::Command;
+use ferrymq_operations::{Copies, definitions_problem, latest_index, replica_problems};
 use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use serde_json::json;
 
 use crate::cli::ReplicaCommand;
-use crate::commands::cluster::health::definitions_problem;
-use crate::commands::cluster::health::latest_index;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -95,7 +94,7 @@ async fn wait_in_sync(
     let mut needed = None;
     let mut sets = first_sets(invocation, client, only).await?;
     loop {
-        let mut problems = report::problems(&sets);
+        let mut problems = replica_problems(&sets, &Copies::default());
         if problems.is_empty() && !sets.is_empty() {
             let mut members = client.admin().members().await?.members;
             let needed = *needed.get_or_insert_with(|| latest_index(&members));
@@ -112,7 +111,7 @@ async fn wait_in_sync(
         if problems.is_empty() {
             return Ok(sets);
         }
-        invocation.done = Some(problems.join("; "));
+        invocation.done = Some(Vec::from_iter(problems.iter().map(ToString::to_string)).join("; "));
         tokio::time::sleep(POLL_INTERVAL).await;
         sets = client.admin().replica_sets(only).await?;
     }
@@ -132,16 +131,16 @@ async fn status(
     if sets.is_empty() {
         return Err(Failure::NothingThere(not_replicated(only)));
     }
-    let copies = copies::Copies::ask(client, &sets).await?;
-    copies.correct_roles(&mut sets);
+    let copies = Copies::ask(&client.admin(), &sets).await?;
+    copies::correct_roles(&copies, &mut sets);
     let output = &mut invocation.output;
     if output.is_text() {
-        report::print(output, &sets, &copies.problems(&sets))?;
-        return copies.print(output);
+        report::print(output, &sets, &replica_problems(&sets, &copies))?;
+        return copies::print(&copies, output);
     }
     let document = |set| {
         let mut document = report::document(set);
-        document["copies"] = copies.document(set);
+        document["copies"] = copies.of(set).iter().map(copies::document).collect();
         document
     };
     output.document(&json!({"qmgrs": sets.iter().map(document).collect::<Vec<_>>()}))

@@ -1,24 +1,22 @@
 //! `ferrymq status`: the state of every queue manager in the cluster.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{Member, ReplicaSet};
-use ferrymq_operations::Operations as _;
+use ferrymq_operations::{Operations as _, Survey};
+use ferrymq_proto::problems::Severity;
 use futures::future::join_all;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cli::StatusArgs;
+use crate::commands::cluster::health::{self, ANSWER_TIMEOUT};
 use crate::commands::replica::report;
 use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::layout::{or_dash, table};
-
-/// How long one queue manager may take to answer before it is shown as unavailable.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NO_NODE: &str = "-";
 
@@ -41,13 +39,15 @@ struct Status<'a> {
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let cluster = connected.admin().members().await?;
+    let mut survey = Survey::take(&connected.admin()).await?;
+    let known = survey.clone();
+    let cluster = &known.members;
     let releases = connected.admin().releases().await?;
     let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
     let only = args.queue_manager.as_ref().map(ToString::to_string);
     let only = only.or_else(|| invocation.options.queue_manager_name());
     let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only == name);
-    let mut sets = connected.admin().replica_sets("").await?;
+    let mut sets = known.replicas.clone();
     sets.retain(|set| is_wanted(&set.queue_manager));
     let members = cluster.members.iter();
     let single = members
@@ -61,7 +61,14 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
             .find(|member| member.name == set.active_node);
         Status::ask(&client, &releases, active, &set.queue_manager, Some(set))
     });
-    let statuses = join_all(single.chain(replicated)).await;
+    let admin = client.admin();
+    let (statuses, reports, ()) = tokio::join!(
+        join_all(single.chain(replicated)),
+        known.ask_queue_managers(&admin),
+        survey.ask_nodes(&admin)
+    );
+    let mut problems = survey.problems(reports);
+    problems.retain(|it| it.queue_manager.is_empty() || is_wanted(&it.queue_manager));
     if let (Some(name), []) = (&only, statuses.as_slice()) {
         return Err(Failure::NothingThere(format!(
             "the cluster has no queue manager {name}; `ferrymq status` lists all"
@@ -69,7 +76,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
     }
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&json!({"quorum": cluster.quorum, "qmgrs": statuses}));
+        let problems = Vec::from_iter(problems.iter().map(health::document));
+        return output
+            .document(&json!({"quorum": cluster.quorum, "qmgrs": statuses, "problems": problems}));
     }
     let table = table!(&statuses, |it| {
         "QMGR" => it.qmgr,
@@ -83,14 +92,11 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
     table.print(output)?;
     if !sets.is_empty() {
         output.line("")?;
-        report::print(output, &sets, &report::problems(&sets))?;
+        report::print(output, &sets, &[])?;
     }
     output.flush()?;
-    // The report of the replicas has explained those without an active node.
-    for Status { qmgr, problem, .. } in statuses.iter().filter(|status| status.node != NO_NODE) {
-        if let Some(problem) = problem {
-            output.remark(&format!("{qmgr}: {problem}"));
-        }
+    for problem in problems.iter().filter(|it| it.level() != Severity::Risk) {
+        output.remark(&health::line(problem));
     }
     for member in cluster.members.iter().filter(|member| {
         member.queue_managers.is_empty()
@@ -102,9 +108,6 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
             "{} ({}) has not started a queue manager yet",
             member.name, member.role
         ));
-    }
-    if !cluster.quorum {
-        output.remark("no quorum: single-copy queue managers continue, but definitions cannot change until a majority of the nodes is up");
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use ferrymq_objects::Authority;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::authorities::is_dead_letter_queue;
 use ferrymq_runtime::engine_thread::handle::Connection;
-use ferrymq_types::{QueueName, ReasonCode, Sequence};
+use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -17,6 +17,7 @@ use super::{pages, reading};
 use crate::services::admin::Operator;
 
 const MESSAGES_MAX: u32 = 500;
+const IDS_MAX: usize = 32;
 /// Messages that the engine filters at once.
 const STEP: u32 = 256;
 /// Data that is returned for each message, if more than one is asked for.
@@ -56,26 +57,25 @@ pub(super) async fn find(
     request: pb::FindMessagesRequest,
     who: Operator,
 ) -> Result<pb::FindMessagesResponse, Failure> {
-    let filter = pb::MoveFilter {
-        message_id: request.message_id,
-        correlation_id: request.correlation_id,
-        ..Default::default()
-    };
-    let ids = ids_of(&asked::filter_of(filter.clone())?);
-    if ids.message_id.is_none_or(|id| id.is_none())
-        && ids.correlation_id.is_none_or(|id| id.is_none())
-    {
-        return Err(ReasonCode::MATCH_OPTIONS_ERROR.into());
-    }
-    if !(1..=MESSAGES_MAX).contains(&request.limit) {
+    if !(1..=MESSAGES_MAX).contains(&request.limit) || request.ids.len() > IDS_MAX {
         return Err(ReasonCode::OPTIONS_ERROR.into());
+    }
+    let mut places = Vec::new();
+    for filter in filters(connection, &request).await? {
+        let ids = ids_of(&asked::filter_of(filter.clone())?);
+        if ids.message_id.is_none_or(|id| id.is_none())
+            && ids.correlation_id.is_none_or(|id| id.is_none())
+        {
+            return Err(ReasonCode::MATCH_OPTIONS_ERROR.into());
+        }
+        let queues = locate(connection, ids).await?.into_iter();
+        let queues = queues.filter(|queue| who.view.allows(queue.as_str(), Authority::Browse));
+        places.extend(queues.map(|queue| (queue, filter.clone())));
     }
     let mut reader = Reader::new(connection, who.name);
     let objects = connection.queue_manager().objects();
-    let mut found = pb::FindMessagesResponse::default();
-    let mut queues = locate(connection, ids).await?;
-    queues.retain(|queue| who.view.allows(queue.as_str(), Authority::Browse));
-    for (searched, queue) in queues.iter().enumerate() {
+    let (mut found, mut known) = (pb::FindMessagesResponse::default(), BTreeSet::new());
+    for (searched, (queue, filter)) in places.into_iter().enumerate() {
         if searched >= SEARCHED_QUEUES_MIN && reader.is_late() {
             found.partial = true;
             break;
@@ -91,7 +91,7 @@ pub(super) async fn find(
         }
         let page = Box::pin(reader.list(pb::ListMessagesRequest {
             queue: queue.to_string(),
-            filter: Some(filter.clone()),
+            filter: Some(filter),
             limit,
             data_max: Some(request.data_max),
             ..Default::default()
@@ -100,7 +100,10 @@ pub(super) async fn find(
         match page {
             Ok(page) => {
                 found.partial |= page.next_position != 0 || page.skipped > 0;
-                found.messages.extend(page.messages);
+                let messages = page.messages.into_iter();
+                found
+                    .messages
+                    .extend(messages.filter(|it| known.insert(it.position)));
             }
             // The queue was deleted during the search.
             Err(failure) if failure.reason == ReasonCode::UNKNOWN_OBJECT_NAME => {}
@@ -108,6 +111,37 @@ pub(super) async fn find(
         }
     }
     Ok(found)
+}
+
+/// The filters of which a message must match one.
+async fn filters(
+    connection: &Connection,
+    request: &pb::FindMessagesRequest,
+) -> Result<Vec<pb::MoveFilter>, Failure> {
+    let filter = |message_id, correlation_id| pb::MoveFilter {
+        message_id,
+        correlation_id,
+        ..Default::default()
+    };
+    if request.ids.is_empty() {
+        let (message, correlation) = (&request.message_id, &request.correlation_id);
+        return Ok(vec![filter(message.clone(), correlation.clone())]);
+    }
+    let mut filters = Vec::new();
+    for id in &request.ids {
+        if id.len() >= MessageId::LENGTH {
+            filters.extend([
+                filter(Some(id.clone()), None),
+                filter(None, Some(id.clone())),
+            ]);
+            continue;
+        }
+        let (ending, limit) = (id.to_vec(), request.limit as usize);
+        let whole = connection.ask(request::IdsEnding { ending, limit }).await?;
+        let whole = whole.iter().map(|id| id.as_bytes().to_vec().into());
+        filters.extend(whole.map(|id| filter(Some(id), None)));
+    }
+    Ok(filters)
 }
 
 /// The queues that may hold a message with these ids.

@@ -107,6 +107,10 @@ pub(super) async fn describe(
         state: state.word(descriptor).to_owned(),
         due_ms: state.due.map_or(0, Timestamp::as_millis),
         last_cause: state.last_cause,
+        holder: state.holder,
+        put_queue_manager: (descriptor.put_queue_manager.as_ref())
+            .map(ToString::to_string)
+            .unwrap_or_default(),
         operation: operation_text(done.and_then(|done| done.operation)),
         difference: done
             .and_then(|done| done.replaced.clone())

@@ -1,10 +1,10 @@
 //! Details of connections, channel errors and the node, for the `Monitor` service.
 
+use ferrymq_cluster::node::Node;
 use ferrymq_cluster::queue_managers::LocalQueueManager;
 use ferrymq_engine::{ConnectionId, Failure, request};
 use ferrymq_journal::{Disk as _, OsDisk};
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_runtime::host::Host;
 
 pub(super) async fn connections(
     local: &LocalQueueManager,
@@ -43,8 +43,10 @@ pub(super) fn channel_errors(local: &LocalQueueManager) -> pb::ListChannelErrors
     }
 }
 
-pub(super) fn node(host: &Host) -> pb::DescribeNodeResponse {
+pub(super) fn node(node: &Node) -> pb::DescribeNodeResponse {
+    let host = node.host();
     let mut node = pb::DescribeNodeResponse {
+        problems: crate::problems::of_node(node),
         disk_free_bytes: OsDisk::existing(&host.config().node.data_dir).free_bytes(),
         ..Default::default()
     };

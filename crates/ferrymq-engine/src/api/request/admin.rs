@@ -60,6 +60,9 @@ requests! {
     /// Lists every queue handle.
     OpenQueues -> OpenQueues(Vec<(ConnectionId, QueueName, OpenOptions)>), |_| Query;
 
+    /// Lists every queue handle and every consumer, with what it has got.
+    Handles -> Handles(BTreeMap<api::HandleKey, api::HandleStatus>), |_| Query;
+
     /// Lists subscriptions, open topics and retained publications.
     TopicStatus -> Topics(Box<api::TopicStatus>), |_| Query;
 
@@ -92,6 +95,12 @@ requests! {
         since: Timestamp,
         limit: u32,
     } -> Account(Vec<Arc<AccountEntry>>), |_| Query;
+
+    /// How far the message log reaches.
+    LogExtent -> LogExtent(api::LogExtent), |_| Query;
+
+    /// Up to `limit` ids of queued messages that end with these bytes. It reads every message's entry.
+    IdsEnding { ending: Vec<u8>, limit: usize } -> MessageIds(Vec<MessageId>), |_| Query;
 
     /// One step of a search on a queue.
     ListMessages(Box<Listing>) -> Listed(Listed), |_| Query;

@@ -145,9 +145,9 @@ request_enum! {
     SetChannelStopped SetChannelStarted CheckChannelTrigger ChannelRows MessageLength
     // admin.rs
     AlterQueue Clear CloseQueue ReopenQueue ReleaseFault GiveRetained DeleteSubscription
-    ClearRetained QueueStatistics StatisticsOf DynamicQueues FindDynamic OpenQueues TopicStatus
+    ClearRetained QueueStatistics StatisticsOf DynamicQueues FindDynamic OpenQueues Handles TopicStatus
     DurableQueues Uncommitted GetUnitOfWork OutcomeWindow Branches BranchCounts Dump Account
-    ListMessages LocateMessage MessageState CountStates FindDead DeadGroups
+    LogExtent IdsEnding ListMessages LocateMessage MessageState CountStates FindDead DeadGroups
     DeadLetterStatistics Alerts RuleHits AffectedBy TakeOverdue RetrySources
     UndoSources MovePage ResumeOperation Import PlanJob ControlJob Jobs
     // cluster.rs

@@ -19,6 +19,7 @@ use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::relocation::{Apart, Plan, relocation_handler};
+use crate::handlers::traffic::traffic_handler;
 use crate::journal::{Producer, earlier};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Cause, Failed};
@@ -156,6 +157,11 @@ impl BackoutHandler<'_> {
             };
             let count = entry.backout_count;
             if counts {
+                self.connections
+                    .count_settled(locked.taker, queue, step.now, false);
+                let who = || self.connections.actor(unit.connection);
+                plan.notes
+                    .extend(traffic_handler!(self).failed((queue, &entry), &cause.text, who));
                 self.dead_letters.remember_cause(
                     self.connections,
                     sequence,
@@ -235,6 +241,8 @@ impl BackoutHandler<'_> {
             }
             returned.push((queue, sequence, count, due, to_journal));
         }
+        let failures = plan.notes.iter_mut().filter(|it| it.reason.is_traffic());
+        traffic_handler!(self).limit(&unit, failures);
         let mut after = move_handler!(self).carry_out(step, plan);
         for (queue, sequence, count, due, journaled) in returned {
             if journaled {

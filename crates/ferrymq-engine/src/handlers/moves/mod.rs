@@ -18,6 +18,7 @@ use crate::handlers::events::event_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::relocation::{Apart, Plan, relocation_handler};
+use crate::handlers::traffic::traffic_handler;
 use crate::journal::{Detail, Note};
 use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX};
 use crate::queues::{Failed, Leaving};
@@ -238,7 +239,12 @@ impl MoveHandler<'_> {
             entry.journaled_count = got.backout_count;
             changes.push(DeliveryCount::of(got.backout_count).change(queue, sequence));
         }
-        let position = self.journal.write_any(step, changes);
+        let who = || self.catalog.myself();
+        let mut note = traffic_handler!(self).put(queue, (&entry, Some(&got.message)), who);
+        if let Some(note) = &mut note {
+            "its get did not reach the application".clone_into(&mut note.detail.text);
+        }
+        let position = (self.journal).write_logged(step, changes, Vec::from_iter(note));
         self.queues.count_put(queue, step.now);
         message_handler!(self).insert_shown(queue, sequence, entry, got.message, position);
         position
@@ -312,6 +318,17 @@ impl MoveHandler<'_> {
 
     /// Writes a plan, then shows what it moved. The position is that of the last write set that it took.
     pub(crate) fn carry_out(&mut self, step: &mut Step<'_>, mut plan: Plan) -> Position {
+        let (traffic, who) = (traffic_handler!(self), || self.catalog.myself());
+        for (queue, _, entry, message) in &plan.reports {
+            plan.notes
+                .extend(traffic.put(*queue, (entry, Some(message)), who));
+        }
+        for &(queue, sequence) in &plan.copies {
+            let message = self.bodies.get(sequence).map(|it| &**it);
+            let entry = self.queues.entry(queue, sequence);
+            plan.notes
+                .extend(entry.and_then(|entry| traffic.put(queue, (&entry, message), who)));
+        }
         self.queues.label_notes(self.catalog, &mut plan.notes);
         let entries = self
             .journal

@@ -148,7 +148,7 @@ pub(crate) struct Addressed {
     pub(crate) report: Option<Report>,
     /// The topic whose retained publication it is.
     pub(crate) retains: Option<TopicString>,
-    /// It goes to another member at once, and waits out its delivery delay there.
+    /// It has no delivery delay here: it waits that out on another member, or is the copy for a `STREAMQ`.
     pub(crate) is_sent_early: bool,
 }
 
@@ -179,6 +179,8 @@ pub(crate) struct Copies {
     pub(crate) notes: Vec<Note>,
     /// When they are due, if the publication has a delivery delay.
     pub(crate) due: Option<Timestamp>,
+    /// The id that the publisher is told.
+    pub(super) published: Option<MessageId>,
     /// The next copy may exceed `MAXDEPTH`, because another member has acknowledged the publication.
     pub(super) is_accepted: bool,
 }
@@ -382,14 +384,25 @@ impl CopyHandler<'_> {
         may_dead_letter: bool,
         copies: &mut Copies,
     ) -> Result<(), ReasonCode> {
-        let refusal = match self.check_copy(step, &message, name, subscription, copies) {
-            Ok(mut checked) => {
+        let checked = self.check_copy(step, &message, name, subscription, copies);
+        let checked = checked.and_then(|checked| {
+            let original = (checked.queue, &checked.message);
+            let fits = |queues: &Queues, copy: &Checked| Ok(copies.plan(queues, copy.queue)?);
+            let streamed = routing_handler!(self).stream_copy(step, original, fits)?;
+            Ok((checked, streamed))
+        });
+        let refusal = match checked {
+            Ok((mut checked, streamed)) => {
                 let beside = (checked.message.total_length() as u64).saturating_add(ROW_BYTES);
                 copies.addressed.push(Addressed {
                     report: routing_handler!(self).report_arrival(step, &mut checked, beside),
                     is_demoted: is_persistent(&message) && !is_persistent(&checked.message),
                     ..Addressed::new(checked.queue, checked.message)
                 });
+                copies.addressed.extend(streamed.map(|copy| Addressed {
+                    is_sent_early: true,
+                    ..Addressed::new(copy.queue, copy.message)
+                }));
                 return Ok(());
             }
             Err(failure) => failure.reason,
@@ -533,6 +546,14 @@ impl PublishHandler<'_> {
             let sequence = self.journal.next_sequence();
             let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
             entry.is_demoted = copy.is_demoted;
+            if let Some(id) = copies.published.filter(|id| *id != entry.message_id)
+                && self
+                    .queues
+                    .definition(copy.queue)
+                    .is_some_and(|it| it.logs_traffic())
+            {
+                self.transactions.note_published(unit, (sequence, id));
+            }
             let Room {
                 bytes, write_bytes, ..
             } = charged.add(&copy.message);

@@ -91,6 +91,7 @@ impl PublishHandler<'_> {
                 CorrelationId::new(*self.journal.next_message_id(self.catalog).as_bytes());
         }
         let mut copies = Copies::due_at(put.options.deliver_at.or(due));
+        copies.published = Some(publication.message.descriptor.message_id);
         let publisher = Some((connection, self.connections.client_id(connection)));
         let others =
             copy_handler!(self).address_all(step, publisher, &publication, retain, &mut copies)?;

@@ -18,7 +18,8 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    Answer, ConnectionId, Object, ObjectName, Put, PutDone, Reply, State, Step, with_destination,
+    Answer, ConnectionId, Failure, Object, ObjectName, Put, PutDone, Reply, State, Step,
+    with_destination,
 };
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
@@ -28,6 +29,7 @@ use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::{Report, routing_handler};
+use crate::handlers::traffic::traffic_handler;
 use crate::queues::Known;
 use placement::Pin;
 
@@ -134,12 +136,14 @@ impl PutHandler<'_> {
                 self.redistribution.note_full(queue, step.now);
             }
         }
+        // The other member would take the message for one that has been copied.
+        let streams = route.queue.stream_queue().is_some();
         let overflows = self.redistribution.is_member()
             && !wish.is_accepted
             && self.find_room(
                 &qmgr,
                 &mut route,
-                (connection, &put, pin.is_none()),
+                (connection, &put, pin.is_none() && !streams),
                 step.now,
             )?;
         let mut checked = routing_handler!(self).check_put(step, put, &route)?;
@@ -174,14 +178,21 @@ impl PutHandler<'_> {
             None => {}
         }
         let (queue, message, is_demoted) = (checked.queue, checked.message, checked.is_demoted);
-        let position = if syncpoint.is_none() && report.is_none() && due.is_none() {
+        let copy = if streams && message.descriptor.failure.is_none() {
+            let before = (bytes, write_bytes.saturating_add(with_report));
+            self.stream_copy(step, (queue, &message), syncpoint, before)?
+        } else {
+            None
+        };
+        let is_alone = syncpoint.is_none() && report.is_none() && copy.is_none();
+        let position = if is_alone && due.is_none() {
             self.put_now(step, connection, queue, message, is_demoted, token)
         } else {
-            // The message, its delay and its report: all or nothing.
+            // The message, its delay, its report and its copy: all or nothing.
             let unit = syncpoint.unwrap_or_else(|| self.transactions.begin_own(connection));
             commit_handler!(self).put_in_unit(unit, queue, message, is_demoted, bytes, write_bytes);
             self.transactions.delay_last_put(self.queues, unit, due);
-            if let Some(report) = report {
+            for report in report.into_iter().chain(copy) {
                 commit_handler!(self).report_in_unit(unit, report);
             }
             let record = match token {
@@ -211,6 +222,29 @@ impl PutHandler<'_> {
             (checked.done.resolved_queue_manager).push_str(to_queue_manager.as_str());
         }
         Ok((position, Reply::Put(checked.done)))
+    }
+
+    /// The copy of a put for `STREAMQ`. The put itself takes `bytes` in memory and `write_bytes` in the write set.
+    fn stream_copy(
+        &mut self,
+        step: &mut Step<'_>,
+        original: (ObjectId, &Message),
+        syncpoint: Option<UnitOfWorkId>,
+        (bytes, write_bytes): (u64, u64),
+    ) -> Result<Option<Report>, Failure> {
+        let (catalog, transactions) = (self.catalog, &*self.transactions);
+        let copy = routing_handler!(self).stream_copy(step, original, |_, copy| {
+            let more = (copy.message.total_length() as u64).saturating_add(ROW_BYTES);
+            let (bytes, both) = (bytes.saturating_add(more), write_bytes.saturating_add(more));
+            match syncpoint {
+                Some(unit) => transactions.check_unit_room_for(catalog, unit, 2, bytes, both),
+                None if both > catalog.limits().write_set_bytes_max => {
+                    Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into())
+                }
+                None => Ok(()),
+            }
+        })?;
+        Ok(copy.map(Report::from))
     }
 
     /// The answer to a put whose token was used before (invariant I1).
@@ -269,6 +303,8 @@ impl PutHandler<'_> {
             time: step.now,
             message_id: Some(entry.message_id),
         });
+        let who = || self.connections.actor(connection);
+        let note = traffic_handler!(self).put(queue, (&entry, Some(&message)), who);
         let (changes, kept) = if entry.is_persistent() {
             // The depth is an upper bound of the backlog, and needs no search for the key.
             let is_cached = self.queues.get(queue).is_none_or(|q| {
@@ -292,7 +328,7 @@ impl PutHandler<'_> {
         } else {
             (Vec::new(), Some(Arc::new(message)))
         };
-        let position = self.journal.write_any(step, changes);
+        let position = (self.journal).write_logged(step, changes, Vec::from_iter(note));
         if let Some(row) = outcome {
             let producer = self.connections.producer(connection, Some(queue));
             self.journal

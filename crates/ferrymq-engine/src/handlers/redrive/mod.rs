@@ -260,7 +260,10 @@ impl RedriveHandler<'_> {
         );
         request.takes_bytes()
             && (!entry.is_persistent() || request.may_demote(catalog, row, &origin))
-            || may_deliver && (reports_data || topic_of_origin(catalog, row, &origin).is_some())
+            || may_deliver
+                && (reports_data
+                    || topic_of_origin(catalog, row, &origin).is_some()
+                    || crate::handlers::relocation::lacks_stream_copy(catalog, row, &origin))
     }
 
     fn is_wanted_whole(

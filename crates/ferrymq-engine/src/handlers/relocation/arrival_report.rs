@@ -52,16 +52,25 @@ impl RelocationHandler<'_> {
             return Ok(None);
         }
         if requested == RequestedReport::WithFullData {
-            let bytes = report.as_ref().map_or(0, Report::write_bytes);
-            let room = Room {
-                bytes,
-                write_bytes: bytes,
-                ..Room::default()
-            };
-            self.reserve_bytes(room, false, plan)?;
+            self.reserve_report(report.as_ref(), plan)?;
         }
         mark_arrival(descriptor, true);
         Ok(report)
+    }
+
+    /// Reserves the bytes of a report that carries its message's data.
+    pub(super) fn reserve_report(
+        &mut self,
+        report: Option<&Report>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        let bytes = report.map_or(0, Report::write_bytes);
+        let room = Room {
+            bytes,
+            write_bytes: bytes,
+            ..Room::default()
+        };
+        self.reserve_bytes(room, false, plan)
     }
 
     /// Refuses a move whose report would be discarded only because its reply-to queue is full or inhibited now.

@@ -12,6 +12,7 @@ mod republish;
 mod reroute;
 mod rules;
 mod schedule;
+mod stream_copy;
 mod subscriptions;
 mod undo;
 
@@ -42,6 +43,7 @@ pub(crate) use redistribution::Precedence;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;
 pub(crate) use reroute::Reroute;
+pub(crate) use stream_copy::lacks_stream_copy;
 pub(crate) use undo::restored;
 
 handler! {
@@ -273,7 +275,11 @@ impl RelocationHandler<'_> {
             who: moved.who,
             cause_hash: death.map_or(0, |death| death.cause_hash),
             durable: was_persistent || persistent || is_logged,
-            detail,
+            detail: detail.caused_by(
+                death
+                    .filter(|it| it.reason != ReasonCode::MOVED_BY_OPERATOR)
+                    .map_or("", |it| &it.cause),
+            ),
         });
         if persistent {
             self.queues.changes_of_put(
@@ -403,6 +409,7 @@ impl RelocationHandler<'_> {
         self.dead_letters.supervise(self.queues, queue);
         let who = self.catalog.myself();
         let (cause_hash, rejection) = (failed.cause_hash, failed.rejection(true));
+        let detail = Detail::default().caused_by(&failed.cause);
         let Some((q, entry, before)) = self.queues.hold(queue, sequence, failed) else {
             return;
         };
@@ -432,7 +439,7 @@ impl RelocationHandler<'_> {
             who,
             cause_hash,
             durable: entry.is_persistent(),
-            detail: Detail::default(),
+            detail,
         });
     }
 }

@@ -14,6 +14,7 @@ use ferrymq_types::{
     Removal, Sequence, Timestamp,
 };
 
+use super::lacks_stream_copy;
 use super::{Moved, Plan, RelocationHandler};
 use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
@@ -188,7 +189,10 @@ impl RelocationHandler<'_> {
                 self.plan_due_now(&moving, &order, plan);
                 Ok(())
             }
-            MoveTo::Origin => self.plan_to_origin(step, moving, &order, plan),
+            MoveTo::Origin => {
+                order.reason = AccountReason::Retried;
+                self.plan_to_origin(step, moving, &order, plan)
+            }
         }
     }
 
@@ -416,12 +420,29 @@ impl RelocationHandler<'_> {
             let from = (moving.queue, &*moving.row);
             self.arrival_report(step, from, (target.base.id, order.dry_run), arrived, plan)?
         };
+        let is_first_arrival = is_retry
+            && !order.header
+            && !order.dry_run
+            && lacks_stream_copy(self.catalog, &moving.row, &moving.origin);
+        let copy = match moving.body().filter(|_| is_first_arrival) {
+            Some(body) => {
+                let (descriptor, header) = message.clone();
+                let arrived = Message {
+                    descriptor,
+                    header,
+                    body,
+                };
+                self.stream_copy(step, target.base.id, &arrived, plan)?
+            }
+            None => None,
+        };
         if destination.remote.is_some() && !is_return {
             self.record_chooser(&mut message.0, plan);
         }
         let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;
         self.plan_report(report, plan);
+        self.plan_report(copy, plan);
         plan.schedule_last_arrival(due.filter(|_| !order.dry_run), is_persistent);
         Ok(())
     }

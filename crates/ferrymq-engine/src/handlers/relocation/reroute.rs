@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, LocalQueue, Target, Usage};
 use ferrymq_types::{
-    AccountReason, ChannelName, MessageDescriptor, MessageRow, ObjectId, Position,
+    AccountReason, ChannelName, Message, MessageDescriptor, MessageRow, ObjectId, Position,
     QueueManagerName, ReasonCode, RequestedReport, Sequence, TransmissionHeader,
 };
 
@@ -49,21 +49,32 @@ impl RelocationHandler<'_> {
         let due = (self.queues).due_arrival_report(self.catalog, queue, &row.descriptor);
         let whole = plan.message.as_ref().or(self.bodies.get(sequence));
         let body = whole.map(|it| it.body.clone());
-        if body.is_none()
-            && matches!(
-                due,
-                RequestedReport::WithData | RequestedReport::WithFullData
-            )
-            && self.queues.is_destination(self.catalog, to)
-        {
+        let reports_data = matches!(
+            due,
+            RequestedReport::WithData | RequestedReport::WithFullData
+        ) && self.queues.is_destination(self.catalog, to);
+        let streams = target.stream_queue().is_some() && moved.descriptor.failure.is_none();
+        if body.is_none() && (reports_data || streams) {
             return Reroute::NeedsBody;
         }
         let body = body.unwrap_or_default();
         let arrived = (&mut moved.descriptor, &moved.header, &body);
-        match self.arrival_report(step, (queue, row), (to, false), arrived, plan) {
-            Ok(report) => {
+        let report = self.arrival_report(step, (queue, row), (to, false), arrived, plan);
+        let reports = report.and_then(|report| {
+            let arrived = streams.then(|| Message {
+                descriptor: moved.descriptor.clone(),
+                header: moved.header.clone(),
+                body,
+            });
+            let copy = arrived.map(|it| self.stream_copy(step, to, &it, plan));
+            Ok([report, copy.transpose()?.flatten()])
+        });
+        match reports {
+            Ok(reports) => {
                 self.plan_move(queue, sequence, row, &target, moved, plan);
-                self.plan_report(report, plan);
+                for report in reports {
+                    self.plan_report(report, plan);
+                }
                 Reroute::Done
             }
             Err(ReasonCode::SYNCPOINT_LIMIT_REACHED) => Reroute::NeedsPlan,

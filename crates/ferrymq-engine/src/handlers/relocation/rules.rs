@@ -226,8 +226,9 @@ impl RelocationHandler<'_> {
             let demotes =
                 matches!(act, Act::Cycle | Act::Fault) && origin.is_temporary(self.catalog);
             let reports = matches!(act, Act::Cycle | Act::Forward)
-                && (self.queues).due_arrival_report(self.catalog, queue, &row.descriptor)
-                    != RequestedReport::No;
+                && ((self.queues).due_arrival_report(self.catalog, queue, &row.descriptor)
+                    != RequestedReport::No
+                    || super::lacks_stream_copy(self.catalog, &row, origin));
             if (publishes || demotes || reports)
                 && !self.prepare_body(step, (queue, sequence), plan)
             {

@@ -3,6 +3,7 @@
 mod destinations;
 mod members;
 mod reports;
+mod streaming;
 
 use std::time::Duration;
 

@@ -284,12 +284,10 @@ impl RoutingHandler<'_> {
         }
         route.is_of_report = true;
         let checked = self.check_put(step, Put::passing_on(message, name), &route);
-        let Checked { queue, message, .. } = checked.map_err(|failure| failure.reason)?;
+        let checked = checked.map_err(|failure| failure.reason)?;
+        let message = &checked.message;
         self.bodies
-            .check_memory(message.descriptor.persistence, memory_bytes(&message))?;
-        Ok(Report::To {
-            queue,
-            message: Box::new(message),
-        })
+            .check_memory(message.descriptor.persistence, memory_bytes(message))?;
+        Ok(checked.into())
     }
 }

@@ -1,6 +1,7 @@
 //! Read-only queries that span components.
 
 mod backout_result;
+mod consumers;
 mod queues;
 
 use ferrymq_objects::Queue;
@@ -35,6 +36,7 @@ impl StatusHandler<'_> {
                 .dead_letters
                 .last_cause(self.queues, queue, sequence)
                 .to_owned(),
+            holder: self.holder(queue, sequence, entry.state),
             state: entry.state,
             is_dead: self.queues.is_dead(queue, sequence),
         })

@@ -117,6 +117,7 @@ impl StatusHandler<'_> {
 
     fn statistics(&self, q: &QueueState) -> (QueueName, QueueStatistics) {
         let putters = self.transactions.putters(q.id());
-        (q.name().clone(), q.statistics(self.catalog, putters))
+        let statistics = q.statistics(self.catalog, putters, self.queues.lacks_space(q));
+        (q.name().clone(), statistics)
     }
 }

@@ -14,6 +14,7 @@ use crate::entry::Key;
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::sender::sender_handler;
+use crate::handlers::traffic::traffic_handler;
 use crate::queues::{Cause, ChannelCause, Wanted, Watched, Woken};
 use crate::redistribution::transit;
 use crate::requests::{Chosen, Pending, SenderGet};
@@ -168,6 +169,9 @@ impl TransmitHandler<'_> {
             };
             after = after.max(entry.position);
             if chosen.fast {
+                let who = || format!("channel {}", p.request.channel);
+                let note = traffic_handler!(self).got((p.queue, chosen.sequence), who);
+                (self.journal).write_logged(step, Vec::new(), Vec::from_iter(note));
                 message_handler!(self).remove(p.queue, chosen.sequence);
                 self.queues.watch(self.catalog, p.queue, Watched::Left);
                 fast.push((chosen.sequence, Arc::clone(&message)));

@@ -89,7 +89,7 @@ fn row_29_dead_letters_go_back_to_where_they_failed_as_they_were() {
         let entry = w.rows.account.values().last().unwrap();
         assert_eq!(
             (entry.reason, entry.who.as_str(), entry.to.as_deref()),
-            (AccountReason::Moved, "ann", Some("A"))
+            (AccountReason::Retried, "ann", Some("A"))
         );
 
         // The dead-letter header is taken off again.

@@ -41,10 +41,14 @@ pub(in crate::console) async fn show(visit: Visit) -> Result<Page> {
 pub(in crate::console) async fn save(visit: Visit) -> Result<Response> {
     visit.session.user.require(Permission::Administer)?;
     let action = visit.params.text("action");
-    if !["define", "alter", "delete"].contains(&action) {
+    if !["define", "alter", "delete", "cancel"].contains(&action) {
         return Err(visit.unknown_action());
     }
     let mut editor = Editor::new(Subject::read(&visit, action == "define").await?);
+    if action == "cancel" {
+        editor.inputs.fill(&visit.params);
+        return Ok(editor.page().await?.into_response());
+    }
     let result = if action == "delete" {
         Box::pin(editor.delete()).await
     } else {
@@ -222,7 +226,10 @@ impl<'a> Editor<'a> {
                 "Preview",
                 ui::note("Nothing has changed yet.")
                     + effects.notices
-                    + form.beside(ui::button(&back, "Cancel")),
+                    + match action {
+                        "delete" => form.beside(ui::button(&back, "Cancel")),
+                        _ => form.button("Cancel", "cancel"),
+                    },
             );
         let name = format::shorten(subject.name, 80);
         Page::new(format!("{verb} {} {name}", family.label()), body).under(&back, &name)
@@ -315,7 +322,7 @@ impl<'a> Editor<'a> {
         let Subject { kind, name, .. } = self.subject;
         let note = match kind.family {
             Family::Queue => {
-                "An open queue cannot be deleted. If it holds messages, you see a preview first. Its authority records go with it."
+                "An open queue cannot be deleted. If it holds messages or other objects name it, you see a preview first. Its authority records go with it."
             }
             Family::Channel => "A running or in-doubt channel cannot be deleted.",
             Family::Topic => "If subscriptions depend on it, you see a preview first.",

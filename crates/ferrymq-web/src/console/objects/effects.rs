@@ -1,5 +1,7 @@
 //! What a change would do to existing messages.
 
+use ferrymq_operations::Transport as _;
+use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 
 use super::fields::Inputs;
@@ -119,6 +121,22 @@ impl Effects {
                 }
             }
             _ => {}
+        }
+        if subject.kind.family == Family::Queue {
+            let request = pb::PreviewDefinitionRequest {
+                queue_manager: subject.visit.qmgr().to_owned(),
+                command: subject.kind.delete(subject.name).text().to_owned(),
+                ..Default::default()
+            };
+            // The deletion itself reports a refusal.
+            let warning = subject
+                .visit
+                .client()
+                .call(request)
+                .await
+                .unwrap_or_default()
+                .warning;
+            effects.notices += ui::notice(Tone::Warn, &warning).only_if(!warning.is_empty());
         }
         Ok(effects)
     }

@@ -108,6 +108,7 @@ const SECTIONS: &[(&str, Labels)] = &[
             ("MRTMR", "Put retry interval in ms"),
         ],
     ),
+    ("Records", &[]),
     (
         "Connection",
         &[

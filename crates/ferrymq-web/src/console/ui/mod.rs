@@ -10,6 +10,7 @@ pub(crate) mod cause;
 pub(crate) mod chart;
 mod form;
 pub(crate) mod format;
+pub(crate) mod problem;
 pub(crate) mod prose;
 mod table;
 
@@ -265,7 +266,7 @@ pub(crate) fn time(ms: u64) -> Html {
 }
 
 pub(crate) fn reason(code: u32) -> Html {
-    Html::from(ReasonCode::new(code).to_string()).only_if(code != 0)
+    tag("span", "whole", ReasonCode::new(code).to_string()).only_if(code != 0)
 }
 
 pub(crate) fn bar(label: &str, class: Tone, value: u64, max: u64) -> Html {

@@ -22,10 +22,35 @@ use crate::rest::{Caller, parse_json};
 const COMMAND_FAILED: u32 = 3008;
 
 /// Attributes that IBM MQ does not have. Strict clients reject unknown attributes, so these are sent only on request.
-const EXTENSIONS: [&str; 22] = [
-    "authrec", "autoq", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "hold",
-    "holdchl", "holdcmd", "holdmsg", "holdrc", "holdtext", "lasterr", "orderact", "orderkey",
-    "replicas", "subdlq", "unattend", "uniclus", "uniform",
+const EXTENSIONS: [&str; 28] = [
+    "authrec",
+    "autoq",
+    "backouts",
+    "batchwnd",
+    "dead",
+    "delayed",
+    "dlqsvc",
+    "faulted",
+    "getrate",
+    "gets",
+    "held",
+    "hold",
+    "holdchl",
+    "holdcmd",
+    "holdmsg",
+    "holdrc",
+    "holdtext",
+    "lasterr",
+    "msglog",
+    "orderact",
+    "orderkey",
+    "replicas",
+    "subdlq",
+    "unattend",
+    "uniclus",
+    "uniform",
+    "unsetage",
+    "unsettled",
 ];
 
 /// The same for `DISPLAY QMSTATUS` only: a listener has a `backlog` in IBM MQ too.

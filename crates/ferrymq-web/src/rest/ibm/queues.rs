@@ -17,7 +17,7 @@ use super::fields::{self, Condition, Field, Form};
 use super::listing::{Listing, Target};
 use crate::error::{Error, Result};
 use crate::mqsc::Object;
-use crate::rest::{Caller, parse_json};
+use crate::rest::{Caller, parse_json, warnings};
 
 const TYPE: Field = Field("type", "TYPE", Form::Choice(QUEUE_TYPES));
 
@@ -107,12 +107,17 @@ pub(super) async fn create(
         command = command.flag("REPLACE");
     }
     let command = with_attributes(command, "", &body)?;
-    caller.user.client().execute(&qmgr, command).await?;
+    let report = caller.user.client().execute(&qmgr, command).await?;
     let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
     // The prefix middleware adds its own.
     let start = uri.path().find("/ibmmq/rest/v1/").unwrap_or_default();
     let location = format!("{}/{name}", uri.path()[start..].trim_end_matches('/'));
-    Ok((StatusCode::CREATED, [(LOCATION, location)]).into_response())
+    Ok((
+        StatusCode::CREATED,
+        [(LOCATION, location)],
+        warnings(&report),
+    )
+        .into_response())
 }
 
 pub(super) async fn alter(
@@ -120,7 +125,7 @@ pub(super) async fn alter(
     Path((qmgr, name)): Path<(String, String)>,
     Query(options): Query<AlterOptions>,
     body: Bytes,
-) -> Result<StatusCode> {
+) -> Result<Response> {
     let mut body: Map<String, Value> = parse_json(&body)?;
     let client = caller.user.client();
     let current = client.object(&qmgr, "QUEUE", &name).await?;
@@ -135,17 +140,17 @@ pub(super) async fn alter(
     if is_set("force", options.force.as_deref())? {
         command = command.flag("FORCE");
     }
-    client
+    let report = client
         .execute(&qmgr, with_attributes(command, "", &body)?)
         .await?;
-    Ok(StatusCode::NO_CONTENT)
+    Ok((StatusCode::NO_CONTENT, warnings(&report)).into_response())
 }
 
 pub(super) async fn delete(
     caller: Caller,
     Path((qmgr, name)): Path<(String, String)>,
     Query(options): Query<DeleteOptions>,
-) -> Result<StatusCode> {
+) -> Result<Response> {
     let client = caller.user.client();
     let current = client.object(&qmgr, "QUEUE", &name).await?;
     let mut command = Command::checked("DELETE", current.get("TYPE"), Some(&name))?;
@@ -158,8 +163,8 @@ pub(super) async fn delete(
     )? {
         command = command.set("AUTHREC", "NO");
     }
-    client.execute(&qmgr, command).await?;
-    Ok(StatusCode::NO_CONTENT)
+    let report = client.execute(&qmgr, command).await?;
+    Ok((StatusCode::NO_CONTENT, warnings(&report)).into_response())
 }
 
 /// `parent` is empty, or the path of `members` with a final dot.

@@ -125,6 +125,7 @@ pub(super) async fn read_log(
         event: call.options.event,
         user: call.options.user,
         until_ms: call.options.until_ms,
+        ..Default::default()
     };
     let entries = call.client.search_log(request).await?;
     let next_cursor = entries

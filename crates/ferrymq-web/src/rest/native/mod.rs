@@ -10,6 +10,7 @@ mod nulls;
 mod openapi;
 mod queues;
 mod request;
+mod timeline;
 
 use std::sync::Arc;
 
@@ -58,6 +59,7 @@ pub(super) fn routes(app: &Arc<App>) -> Router {
             get(messages::download_body),
         )
         .route("/queues/{queue}/export", get(messages::export_messages))
+        .route("/timeline", get(timeline::get_timeline))
         .route("/dlq/groups", get(dead_letters::list_groups))
         .route("/dlq/log", get(dead_letters::read_log))
         .route("/dlq:retry", post(jobs::retry_all))

@@ -8,7 +8,7 @@ use ferrymq_operations::DEAD_LETTER_FACTS;
 use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
-use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues};
+use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues, timeline};
 use crate::app::App;
 use crate::console::page::Page;
 use crate::console::ui::prose::markdown;
@@ -22,7 +22,7 @@ use crate::console::ui::{self, Html, Table, cells};
     paths(
         queues::list_queues, queues::get_queue, queues::define_queue, queues::alter_queue, queues::delete_queue,
         messages::put_message, messages::get_message, messages::browse_messages, messages::export_messages,
-        messages::read_message, messages::download_body, messages::discard_message,
+        messages::read_message, messages::download_body, messages::discard_message, timeline::get_timeline,
         dead_letters::list_groups, dead_letters::read_log,
         jobs::retry_all, jobs::retry_messages, jobs::move_messages, jobs::purge_messages,
         jobs::list_jobs, jobs::get_job, jobs::control_job,

@@ -17,7 +17,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::request::{Call, List, Paging, Scope};
 use crate::documents::time;
 use crate::error::{Error, Result};
-use crate::rest::parse_json;
+use crate::rest::{parse_json, warnings};
 
 #[derive(Serialize, ToSchema)]
 pub(super) struct Queue {
@@ -131,14 +131,14 @@ pub(super) async fn get_queue(call: Call, Path(name): Path<String>) -> Result<Re
     put, path = "/queues/{queue}", tag = "Queues",
     params(("queue" = String, Path), Scope),
     request_body = QueueDefinition,
-    responses((status = 204, description = "Defined")),
+    responses((status = 204, description = "Defined. A header `FerryMQ-Warning` names each setting or reference without effect")),
 )]
 pub(super) async fn define_queue(
     call: Call,
     Path(name): Path<String>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<StatusCode> {
+) -> Result<Response> {
     let command = parse_json::<QueueDefinition>(&body)?.command("DEFINE", "QLOCAL", &name)?;
     execute(&call, &headers, command.flag("REPLACE")).await
 }
@@ -148,14 +148,14 @@ pub(super) async fn define_queue(
     patch, path = "/queues/{queue}", tag = "Queues",
     params(("queue" = String, Path), Scope),
     request_body = QueueDefinition,
-    responses((status = 204, description = "Altered")),
+    responses((status = 204, description = "Altered. A header `FerryMQ-Warning` names each setting or reference without effect")),
 )]
 pub(super) async fn alter_queue(
     call: Call,
     Path(name): Path<String>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<StatusCode> {
+) -> Result<Response> {
     let current = call.client.object(&call.qmgr, "QUEUE", &name).await?;
     let definition: QueueDefinition = parse_json(&body)?;
     let command = definition.command("ALTER", current.get("TYPE"), &name)?;
@@ -166,27 +166,28 @@ pub(super) async fn alter_queue(
 #[utoipa::path(
     delete, path = "/queues/{queue}", tag = "Queues",
     params(("queue" = String, Path), Scope),
-    responses((status = 204, description = "Deleted")),
+    responses((status = 204, description = "Deleted. A header `FerryMQ-Warning` names each setting or reference without effect")),
 )]
 pub(super) async fn delete_queue(
     call: Call,
     Path(name): Path<String>,
     headers: HeaderMap,
-) -> Result<StatusCode> {
+) -> Result<Response> {
     let current = call.client.object(&call.qmgr, "QUEUE", &name).await?;
     let command = Command::checked("DELETE", current.get("TYPE"), Some(&name))?;
     execute(&call, &headers, command).await
 }
 
-async fn execute(call: &Call, headers: &HeaderMap, command: Command) -> Result<StatusCode> {
+async fn execute(call: &Call, headers: &HeaderMap, command: Command) -> Result<Response> {
     let version = headers
         .get("if-match")
         .map(|tag| tag.to_str().unwrap_or_default().trim_matches('"').parse())
         .transpose();
     let version = version
         .map_err(|_| Error::invalid("If-Match must be an ETag that was returned for this queue"))?;
-    call.client
+    let report = call
+        .client
         .execute(&call.qmgr, command.unless_changed_since(version))
         .await?;
-    Ok(StatusCode::NO_CONTENT)
+    Ok((StatusCode::NO_CONTENT, warnings(&report)).into_response())
 }

@@ -1,216 +1,154 @@
-//! `ferrymq cluster health`: the problems of nodes, replicas, stores and channels, and how many nodes may fail.
+//! `ferrymq cluster health`: the cluster's problems, and how many nodes may fail.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
-use ferrymq_operations::Operations as _;
+use ferrymq_client::admin_wire::{Member, Problem};
+use ferrymq_operations::{Operations as _, Survey, definitions_problem, latest_index};
+use ferrymq_proto::problems::Severity;
 use ferrymq_proto::slow_disk::SlowDisk;
-use futures::{StreamExt as _, stream};
 use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::uniform_member::UniformMember;
-use crate::commands::holds::{CONFIRM_AFTER, HeldQueue};
-use crate::commands::replica::copies::Copies;
-use crate::commands::sugar::{attribute, display_at};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::layout::{given, time};
 use crate::output::plural;
 
 /// How long a node may take to apply a change of the definitions before it counts as behind.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a queue manager may take to answer, and how many are asked at once.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-const CALLS_MAX: usize = 64;
+/// A queue manager's critical problem must last this long, so that a channel that is just starting does not count.
+const CONFIRM_AFTER: Duration = Duration::from_millis(500);
+/// How long a node or a queue manager may take to answer.
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct HealthDocument {
     healthy: bool,
     quorum: bool,
     voters: usize,
     /// How many more of them may fail before definitions cannot change.
     may_fail: usize,
+    /// The critical ones.
     problems: Vec<String>,
-    /// Each is among the problems too.
-    held: Vec<HeldQueue>,
-    /// Queue managers that do not survive the loss of a disk. They are no problem, because an operator may want them.
+    /// Transmission queues whose messages no channel is sending.
+    held: Vec<Value>,
     single_copies: BTreeSet<String>,
+    /// All problems.
+    details: Vec<Value>,
 }
 
-/// The last entry of the definitions that any node has applied.
-pub(crate) fn latest_index(members: &[Member]) -> u64 {
-    members.iter().map(|m| m.applied_index).max().unwrap_or(0)
-}
-
-/// Why the cluster cannot count on a node, which should have the definitions up to entry `needed`.
-pub(crate) fn definitions_problem(member: &Member, needed: u64) -> Option<String> {
-    let (called, why) = (
-        format!("{} (node {})", member.name, member.id),
-        &member.problem,
-    );
-    let lag = needed.saturating_sub(member.applied_index);
-    if member.role == "unreachable" {
-        Some(format!("{called} cannot be reached: {why}"))
-    } else if !why.is_empty() {
-        Some(format!("{called}: {why}"))
-    } else {
-        (lag > 0).then(|| format!("{called} is {lag} log entries behind in the definitions"))
-    }
-}
-
-/// The members, once those without another problem have had time to apply the entry that was the latest at first; and that entry.
-async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), Failure> {
-    let mut answer = client.admin().members().await?;
-    let (needed, deadline) = (
-        latest_index(&answer.members),
-        Instant::now() + CATCH_UP_WAIT,
-    );
+/// Waits until the nodes without another problem have had time to apply the entry that was the latest at first.
+async fn settled_survey(client: &Client) -> Result<Survey, Failure> {
+    let mut members = client.admin().members().await?.members;
+    let (needed, deadline) = (latest_index(&members), Instant::now() + CATCH_UP_WAIT);
     let lags = |m: &Member| m.applied_index < needed && definitions_problem(m, 0).is_none();
-    while answer.members.iter().any(lags) && Instant::now() < deadline {
+    while members.iter().any(lags) && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
-        answer = client.admin().members().await?;
+        members = client.admin().members().await?.members;
     }
-    Ok((answer, needed))
+    let mut survey = Survey::take(&client.admin()).await?;
+    survey.needed = needed;
+    Ok(survey)
 }
 
-/// The queue managers whose node answers.
-pub(super) fn reachable_queue_managers(
-    members: &[Member],
-    replicas: &[ReplicaSet],
-) -> BTreeSet<String> {
-    let up = members.iter().filter(|m| m.role != "unreachable");
-    let mut names: BTreeSet<_> = up.clone().flat_map(|m| m.queue_managers.clone()).collect();
-    for set in replicas {
-        if set.quorum && up.clone().any(|m| m.name == set.active_node) {
-            names.insert(set.queue_manager.clone());
-        } else {
-            names.remove(&set.queue_manager);
-        }
-    }
-    names
+fn is_critical(problem: &Problem) -> bool {
+    problem.level() == Severity::Critical
 }
 
-fn single_copies(members: &[Member], replicas: &[ReplicaSet]) -> BTreeSet<String> {
-    let hosted = members.iter().flat_map(|m| m.queue_managers.clone());
-    let mut names: BTreeSet<_> = hosted.collect();
-    for set in replicas {
-        if set.replicas.len() > 1 {
-            names.remove(&set.queue_manager);
-        } else {
-            names.insert(set.queue_manager.clone());
-        }
-    }
-    names
-}
-
-/// Why a queue manager's store refuses puts, if it does so twice in a row.
-async fn store_problem(client: &Client, qmgr: &str) -> Result<Option<String>, String> {
-    let ask = async || {
-        let status = display_at(client, qmgr, "DISPLAY QMSTATUS").await;
-        let status = status.map_err(|why| why.sentence())?;
-        let problem = status.first().and_then(|it| attribute(it, "STORERR"));
-        Ok::<_, String>(problem.map(|why| format!("{qmgr} refuses puts: {why}")))
-    };
-    if ask().await?.is_none() {
-        return Ok(None);
-    }
-    sleep(CONFIRM_AFTER).await;
-    ask().await
-}
-
-/// The held queues of a queue manager, and its failed channels to other members of a uniform cluster.
-async fn check_channels(
+async fn lasting_problems(
     client: &Client,
-    qmgr: &str,
-    members: &[UniformMember<'_>],
-) -> Result<(Vec<HeldQueue>, Vec<String>), String> {
-    let held = HeldQueue::find(client, qmgr).await?;
-    let problems = match members.iter().find(|member| member.name() == qmgr) {
-        Some(member) => member.problems(&held).await?,
-        None => Vec::new(),
+    survey: &mut Survey,
+    skip_channels: bool,
+) -> Vec<Problem> {
+    let client = client.clone().with_timeout(Some(ANSWER_TIMEOUT));
+    let admin = client.admin();
+    let ((), mut reports) = {
+        let known = survey.clone();
+        tokio::join!(survey.ask_nodes(&admin), known.ask_queue_managers(&admin))
     };
-    Ok((held, problems))
+    let counts = |it: &Problem| !(skip_channels && it.is_of_object());
+    let own = reports.iter().filter_map(|it| it.1.as_ref().ok()?.as_ref());
+    let first = Vec::from_iter(
+        own.flat_map(|it| &it.all)
+            .filter(|it| is_critical(it) && counts(it))
+            .cloned(),
+    );
+    if !first.is_empty() {
+        sleep(CONFIRM_AFTER).await;
+        reports = survey.ask_queue_managers(&admin).await;
+        let first = BTreeSet::from_iter(first.iter().map(Problem::key));
+        for own in reports
+            .iter_mut()
+            .filter_map(|it| it.1.as_mut().ok()?.as_mut())
+        {
+            own.all
+                .retain(|it| !is_critical(it) || first.contains(&it.key()));
+        }
+    }
+    survey
+        .problems(reports)
+        .into_iter()
+        .filter(counts)
+        .collect()
+}
+
+/// As a line of text.
+pub(crate) fn line(problem: &Problem) -> String {
+    format!("{}: {problem}", problem.severity)
+}
+
+pub(crate) fn document(it: &Problem) -> Value {
+    json!({
+        "kind": it.kind, "severity": it.severity, "node": given(&it.node), "qmgr": given(&it.queue_manager),
+        "queue": given(&it.queue), "channel": given(&it.channel), "title": it.title, "cause": given(&it.cause),
+        "remedy": given(&it.remedy), "command": given(&it.command), "messages": it.messages,
+        "since": (it.since_ms != 0).then(|| time(it.since_ms)),
+    })
+}
+
+fn held_queue(it: &Problem) -> Value {
+    json!({
+        "qmgr": it.queue_manager, "queue": it.queue, "depth": it.messages, "cause": it.subject,
+        "text": it.cause.split_once(". ").map(|it| it.1), "channel": given(&it.channel),
+        "message_id": given(&it.message_id), "mqrc": (it.reason != 0).then_some(it.reason), "command": given(&it.command),
+    })
 }
 
 impl HealthDocument {
-    /// `needed` is the entry of the definitions that every node has had time to apply. `problems` are those of the replicas.
-    fn new(
-        replicas: &[ReplicaSet],
-        members: &ListMembersResponse,
-        needed: u64,
-        mut problems: Vec<String>,
-    ) -> Self {
-        if members.removed {
-            problems.push(format!(
-                "node {} was removed from the cluster",
-                members.node_id
-            ));
-        }
-        if !members.quorum {
-            problems.push("no majority can be reached: definitions cannot change".to_owned());
-        }
-        let problem = |member| definitions_problem(member, needed);
-        problems.extend(members.members.iter().filter_map(problem));
-        let voters = members.members.iter().filter(|m| m.voter);
+    fn new(survey: &Survey, problems: &[Problem]) -> Self {
+        let voters = survey.members.members.iter().filter(|m| m.voter);
         // A node shows a slow or hung disk in its replicas first, while nobody changes the definitions.
         let has_slow_disk = |member: &Member| {
-            let mut all = replicas.iter().flat_map(|set| &set.replicas);
+            let mut all = survey.replicas.iter().flat_map(|set| &set.replicas);
             all.any(|r| r.node == member.name && SlowDisk::decode(&r.problem).is_some())
         };
-        let is_up = |m| problem(m).is_none() && !has_slow_disk(m);
-        let up = voters.clone().filter(|m| is_up(*m)).count();
-        let voters = voters.count();
+        let is_up =
+            |m: &&Member| definitions_problem(m, survey.needed).is_none() && !has_slow_disk(m);
+        let (up, voters) = (voters.clone().filter(is_up).count(), voters.count());
+        let critical = Vec::from_iter(
+            problems
+                .iter()
+                .filter(|it| is_critical(it))
+                .map(ToString::to_string),
+        );
         Self {
-            healthy: problems.is_empty(),
-            quorum: members.quorum,
+            healthy: critical.is_empty(),
+            quorum: survey.members.quorum,
             voters,
             may_fail: up.saturating_sub(voters / 2 + 1),
-            problems,
-            held: Vec::new(),
-            single_copies: single_copies(&members.members, replicas),
+            problems: critical,
+            held: problems
+                .iter()
+                .filter(|it| it.kind == "held")
+                .map(held_queue)
+                .collect(),
+            single_copies: survey.single_copies(),
+            details: problems.iter().map(document).collect(),
         }
-    }
-
-    /// With `skip_channels`, a queue manager only has to answer, and its store to accept puts.
-    async fn check_queue_managers(
-        &mut self,
-        client: &Client,
-        queue_managers: BTreeSet<String>,
-        skip_channels: bool,
-    ) {
-        let client = &client.clone().with_timeout(Some(ANSWER_TIMEOUT));
-        // A node that has failed shows in the calls below.
-        let members = &if skip_channels {
-            Vec::new()
-        } else {
-            UniformMember::all(client).await.unwrap_or_default()
-        };
-        let calls = stream::iter(queue_managers).map(|qmgr| async move {
-            let mut problems = match Box::pin(store_problem(client, &qmgr)).await {
-                Ok(problem) => Vec::from_iter(problem),
-                Err(why) => return (Vec::new(), vec![format!("{qmgr} does not answer: {why}")]),
-            };
-            if skip_channels {
-                return (Vec::new(), problems);
-            }
-            let found = Box::pin(check_channels(client, &qmgr, members)).await;
-            let (held, others) = found.unwrap_or_else(|why| {
-                let problem = format!("the channels of {qmgr} could not be checked: {why}");
-                (Vec::new(), vec![problem])
-            });
-            problems.extend(others);
-            (held, problems)
-        });
-        for (held, problems) in calls.buffered(CALLS_MAX).collect::<Vec<_>>().await {
-            self.held.extend(held);
-            self.problems.extend(problems);
-        }
-        self.problems
-            .extend(self.held.iter().map(ToString::to_string));
-        self.healthy = self.problems.is_empty();
     }
 
     fn summary(&self, reachable: usize) -> String {
@@ -234,35 +172,25 @@ impl HealthDocument {
 
 pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let (members, needed) = settled_members(&connected.client).await?;
-    let replicas = connected.admin().replica_sets("").await?;
-    let copies = Copies::ask(&connected.client, &replicas).await?;
-    let mut health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
-    let queue_managers = reachable_queue_managers(&members.members, &replicas);
-    health
-        .check_queue_managers(&connected.client, queue_managers, skip_channels)
-        .await;
+    let mut survey = settled_survey(&connected.client).await?;
+    let problems = Box::pin(lasting_problems(
+        &connected.client,
+        &mut survey,
+        skip_channels,
+    ))
+    .await;
+    let health = HealthDocument::new(&survey, &problems);
     if invocation.output.is_text() {
-        invocation.output.lines(&health.problems)?;
-        if !health.single_copies.is_empty() {
-            let names = Vec::from_iter(health.single_copies.iter().cloned()).join(", ");
-            invocation.output.line(&format!(
-                "single copies, whose messages are lost with one disk: {names}; on three nodes, `ferrymq qmgr move NAME --replicas 3` adds replicas"
-            ))?;
-        }
+        invocation.output.lines(problems.iter().map(line))?;
     }
-    let voters = members.members.iter().filter(|m| m.voter);
+    let voters = survey.members.members.iter().filter(|m| m.voter);
     let summary = health.summary(voters.filter(|m| m.role != "unreachable").count());
     invocation.output.answer(&summary, &health)?;
     if health.healthy {
-        for text in super::upgrade::reminders(&connected.client).await {
-            invocation.output.remark(&text);
-        }
-        Ok(())
-    } else {
-        let problems = plural(health.problems.len(), "problem");
-        Err(Failure::System(format!("the cluster has {problems}")))
+        return Ok(());
     }
+    let problems = plural(health.problems.len(), "problem");
+    Err(Failure::System(format!("the cluster has {problems}")))
 }
 
 #[cfg(test)]
@@ -289,9 +217,7 @@ mod tests {
                 quorum: reachable > 1,
                 voters: 3,
                 may_fail,
-                problems: Vec::new(),
-                held: Vec::new(),
-                single_copies: BTreeSet::new(),
+                ..HealthDocument::default()
             };
             assert_eq!(
                 health.summary(reachable),

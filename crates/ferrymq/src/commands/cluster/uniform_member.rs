@@ -1,4 +1,4 @@
-//! The state of one member of a uniform cluster, for `cluster health` and `cluster repair`.
+//! The state of one member of a uniform cluster, for `cluster repair`.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,6 @@ use ferrymq_client::{Client, ClientError};
 use ferrymq_operations::Operations as _;
 use ferrymq_types::{ReasonCode, mqrccf};
 
-use crate::commands::holds::{CONFIRM_AFTER, HeldQueue, Hold};
 use crate::commands::sugar::{succeeded, value};
 
 pub(super) struct UniformMember<'a> {
@@ -71,46 +70,5 @@ impl<'a> UniformMember<'a> {
         Ok(pairs
             .filter(|(_, peer)| self.peers.contains(peer))
             .collect())
-    }
-
-    /// Its channels' lasting problems, apart from its `held` queues. Messages do not wait on the transmission queue of a failed channel between
-    /// members: they stay on their own queues, out of reach of the other member's consumers.
-    pub(super) async fn problems(&self, held: &[HeldQueue]) -> Result<Vec<String>, String> {
-        let first = self.problems_now().await?;
-        if first.is_empty() {
-            return Ok(Vec::new());
-        }
-        tokio::time::sleep(CONFIRM_AFTER).await;
-        let mut problems = self.problems_now().await?;
-        problems.retain(|channel, _| {
-            first.contains_key(channel) && !held.iter().any(|queue| queue.is_held_by(channel))
-        });
-        Ok(problems.into_values().collect())
-    }
-
-    /// By channel.
-    async fn problems_now(&self) -> Result<BTreeMap<String, String>, String> {
-        let (name, mut problems) = (&self.name, BTreeMap::new());
-        let senders = self.senders().await?;
-        for status in self
-            .run("DISPLAY CHSTATUS(*) WHERE(STATUS NE RUNNING) ALL")
-            .await?
-        {
-            let channel = value(&status, "CHANNEL");
-            let problem = match (senders.get(&channel), Hold::of(&status)) {
-                (Some(peer), Some(hold)) => format!("{name} cannot send to member {peer}. {hold}"),
-                _ if value(&status, "STATUS") == "PAUSED"
-                    && self.peers.contains(&value(&status, "RQMNAME")) =>
-                {
-                    format!(
-                        "{name}: channel {channel} from member {} is blocked by a message that its destination refuses; see `ferrymq channel list -m {name}`",
-                        value(&status, "RQMNAME")
-                    )
-                }
-                _ => continue,
-            };
-            problems.insert(channel, problem);
-        }
-        Ok(problems)
     }
 }

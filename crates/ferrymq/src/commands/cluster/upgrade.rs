@@ -1,8 +1,7 @@
 //! `ferrymq cluster upgrade`.
 
-use ferrymq_client::Client;
-use ferrymq_client::admin_wire::{ConfirmUpgradeRequest, GetUpgradeRequest, GetUpgradeResponse};
-use ferrymq_operations::Transport as _;
+use ferrymq_client::admin_wire::{ConfirmUpgradeRequest, GetUpgradeRequest};
+use ferrymq_operations::{Transport as _, upgrade_text};
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -22,38 +21,11 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
         "release": state.release, "awaits_confirmation": state.awaits_confirmation, "obstacles": state.obstacles,
         "changes": changes, "lost_access": lost_access, "unchecked": [],
     });
-    invocation.output.answer(&describe(&state), &document)?;
+    invocation.output.answer(&upgrade_text(&state), &document)?;
     if invocation.output.is_text() {
         invocation
             .output
             .lines(lost_access.iter().chain(&changes))?;
     }
     Ok(())
-}
-
-/// What `cluster health` adds. It reports problems itself, so a failed call adds nothing.
-pub(super) async fn reminders(client: &Client) -> Vec<String> {
-    let state = client.admin().call(GetUpgradeRequest {}).await.ok();
-    Vec::from_iter(
-        state
-            .filter(|it| it.awaits_confirmation)
-            .as_ref()
-            .map(describe),
-    )
-}
-
-fn describe(state: &GetUpgradeResponse) -> String {
-    let (release, obstacles) = (&state.release, state.obstacles.join(", "));
-    match (state.awaits_confirmation, obstacles.is_empty()) {
-        (true, true) => format!(
-            "the upgrade to {release} can be taken back; its new features are off until `ferrymq cluster upgrade --confirm`"
-        ),
-        (true, false) => format!(
-            "the upgrade to {release} can be taken back, and cannot be confirmed yet: {obstacles}"
-        ),
-        (false, true) => {
-            format!("the features of {release} are enabled, and no older release can run")
-        }
-        (false, false) => format!("the features of {release} wait for all nodes: {obstacles}"),
-    }
 }

@@ -237,7 +237,7 @@ pub(super) async fn find(
         .await;
     found.map_err(|error| match error.reason() {
         ReasonCode::NO_MSG_AVAILABLE => Failure::NothingThere(format!(
-            "no failed message has the id {id}{}; `ferrymq dlq log --id ID` shows its history",
+            "no failed message has the id {id}{}; `ferrymq find ID` shows its history",
             super::on_queue_manager(connected)
         )),
         _ => error.into(),

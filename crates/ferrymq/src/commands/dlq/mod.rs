@@ -198,7 +198,7 @@ pub(crate) async fn poison(
 }
 
 /// How long ago, as `3m12s`.
-fn age(millis: u64) -> String {
+pub(super) fn age(millis: u64) -> String {
     span(now().since(Timestamp::from_millis(millis)).as_secs())
 }
 

@@ -1,6 +1,6 @@
-//! The state of replicas as a table, as JSON and as a list of problems.
+//! The state of replicas as a table and as JSON.
 
-use ferrymq_client::admin_wire::{Replica, ReplicaSet};
+use ferrymq_client::admin_wire::{Problem, Replica, ReplicaSet};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -11,7 +11,7 @@ use crate::output::Output;
 pub(crate) fn print(
     output: &mut Output,
     sets: &[ReplicaSet],
-    problems: &[String],
+    problems: &[Problem],
 ) -> Result<(), Failure> {
     let yes_no = |value| if value { "yes" } else { "no" };
     let replicas = sets
@@ -30,7 +30,7 @@ pub(crate) fn print(
     table.print(output)?;
     output.flush()?;
     for problem in problems {
-        output.remark(problem);
+        output.remark(&problem.to_string());
     }
     Ok(())
 }
@@ -63,46 +63,4 @@ pub(crate) fn document(set: &ReplicaSet) -> Value {
         "settled": set.settled,
         "replicas": set.replicas.iter().map(replica).collect::<Vec<_>>(),
     })
-}
-
-/// Empty if every queue manager has all its configured replicas in sync.
-pub(crate) fn problems(sets: &[ReplicaSet]) -> Vec<String> {
-    sets.iter().flat_map(problems_of).collect()
-}
-
-fn problems_of(set: &ReplicaSet) -> Vec<String> {
-    let (name, nodes) = (&set.queue_manager, set.configured_nodes.join(", "));
-    let own_problem = |r: &Replica| format!("the replica of {name} on {}: {}", r.node, r.problem);
-    if set.active_node.is_empty() {
-        let mut problems = vec![format!(
-            "{name} has no active replica; it needs a majority of {nodes}"
-        )];
-        // A majority may be up, and wait because one of them is in recovery.
-        let running = set.replicas.iter().filter(|r| r.connected);
-        problems.extend(running.filter(|r| !r.problem.is_empty()).map(own_problem));
-        return problems;
-    }
-    let behind = set.replicas.iter().filter(|replica| !replica.in_sync);
-    let mut problems: Vec<_> = behind
-        .map(|replica| {
-            let cause = match replica.problem.as_str() {
-                "" if replica.connected => "it is catching up",
-                "" => "it is not connected",
-                problem => problem,
-            };
-            format!(
-                "the replica of {name} on {} is not in sync: {cause}",
-                replica.node
-            )
-        })
-        .collect();
-    let impaired = set
-        .replicas
-        .iter()
-        .filter(|r| r.in_sync && !r.problem.is_empty());
-    problems.extend(impaired.map(own_problem));
-    if problems.is_empty() && (!set.settled || set.replicas.len() > set.configured_nodes.len()) {
-        problems.push(format!("{name} is changing its replicas to {nodes}"));
-    }
-    problems
 }

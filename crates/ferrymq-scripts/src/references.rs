@@ -1,0 +1,277 @@
+//! What definitions name that is missing, and which definitions name an object. Every way to define or delete one warns through this.
+
+use std::collections::BTreeMap;
+
+use ferrymq_mqsc::{Attribute, Subject};
+use ferrymq_objects::{
+    Action, AttributeForm, AttributeSpec, AttributeValue, DefinitionType, KeptKind, KeptName,
+    ObjectClass, ObjectKind, Queue, QueueManager, Usage, queue_manager_attribute,
+    queue_manager_attributes,
+};
+use ferrymq_types::{CipherSpec, ProcessName, QueueName};
+
+use crate::automatic_queues::exclusive_model_problem;
+
+const NO_QUEUE: &str = "there is no queue ";
+/// Dependants that a warning names.
+const NAMED_MAX: usize = 10;
+
+/// An attribute that names what is missing.
+#[derive(Debug)]
+pub struct MissingTarget {
+    /// A sentence with the definition, the attribute and the reason.
+    pub warning: String,
+    /// The queue that is not defined. It may still exist as a dynamic queue.
+    pub queue: Option<String>,
+}
+
+/// What a `DEFINE` or `ALTER` names that `queue_manager` lacks.
+#[must_use]
+pub fn missing_targets(queue_manager: &QueueManager, action: &Action) -> Vec<MissingTarget> {
+    let subject = action
+        .object()
+        .map_or(Subject::QueueManager, |(kind, name, _)| Subject::Object {
+            kind,
+            name: name.to_owned(),
+        });
+    let given = action.attributes().into_iter().flat_map(|it| it.1.iter());
+    // These have warnings of their own.
+    let given = given.filter(|(keyword, _)| !matches!(*keyword, "CONNAUTH" | "SSLCIPH"));
+    let found = given.filter_map(|(keyword, value)| {
+        let in_vain = action
+            .object()
+            .and_then(|(kind, ..)| kind.no_effect(keyword, Some(value)));
+        let why = missing(&subject, keyword, value, queue_manager).filter(|_| in_vain.is_none())?;
+        Some(MissingTarget {
+            warning: format!("{subject}{} is unusable: {why}.", Attribute(keyword, value)),
+            queue: why.strip_prefix(NO_QUEUE).map(str::to_owned),
+        })
+    });
+    found.collect()
+}
+
+/// The definitions that name each queue, process and topic object. Making it takes time for each definition.
+#[derive(Debug, Default)]
+pub struct Dependants(BTreeMap<String, Vec<(ObjectClass, String)>>);
+
+impl Dependants {
+    /// Of a queue manager.
+    #[must_use]
+    pub fn of(queue_manager: &QueueManager) -> Self {
+        let (mut all, mut keywords) = (Self::default(), BTreeMap::new());
+        let naming = |specs: Vec<&'static AttributeSpec>| {
+            Vec::from_iter(
+                specs
+                    .into_iter()
+                    .filter_map(|it| match (it.keyword, it.form) {
+                        ("TOPICOBJ" | "TPROOT", _) => Some((it.keyword, TOPIC)),
+                        ("TARGET", _) | (_, AttributeForm::QueueName) => {
+                            Some((it.keyword, ObjectClass::Queue))
+                        }
+                        (_, AttributeForm::ProcessName) => Some((it.keyword, ObjectClass::Process)),
+                        _ => None,
+                    }),
+            )
+        };
+        let mut add = |kind: Option<ObjectKind>,
+                       name: &str,
+                       value_of: &dyn Fn(&str) -> Option<AttributeValue>| {
+            let specs = || {
+                kind.map_or_else(
+                    || queue_manager_attributes().collect(),
+                    ObjectKind::attributes,
+                )
+            };
+            for &(keyword, class) in keywords
+                .entry(kind)
+                .or_insert_with(|| naming(specs()))
+                .iter()
+            {
+                let value = value_of(keyword);
+                let Some(target) = value
+                    .as_ref()
+                    .and_then(AttributeValue::as_str)
+                    .filter(|it| !it.is_empty())
+                else {
+                    continue;
+                };
+                let subject = kind.map_or(Subject::QueueManager, |kind| Subject::Object {
+                    kind,
+                    name: name.to_owned(),
+                });
+                let class = if names_topic(&subject, keyword, queue_manager) {
+                    TOPIC
+                } else {
+                    class
+                };
+                if must_be_here(&subject, keyword, queue_manager) {
+                    all.0
+                        .entry(target.to_owned())
+                        .or_default()
+                        .push((class, format!("{keyword} of {subject}")));
+                }
+            }
+        };
+        let settings = queue_manager.attributes.settings();
+        add(None, "", &|keyword| settings.get(keyword).cloned());
+        for queue in queue_manager.queues.values() {
+            add(Some(queue.kind()), queue.base().name.as_str(), &|it| {
+                queue.setting(it)
+            });
+        }
+        for channel in queue_manager.channels.values() {
+            add(Some(channel.kind()), channel.base().name.as_str(), &|it| {
+                channel.setting(it)
+            });
+        }
+        for object in queue_manager.kept.values() {
+            let (kind, settings) = (ObjectKind::Kept(object.name.kind()), object.settings());
+            add(Some(kind), object.name.as_str(), &|it| {
+                settings.get(it).cloned()
+            });
+        }
+        for rule in queue_manager.dead_letter_rules.values() {
+            if let (Some(queue), None) = (&rule.forward_queue, &rule.forward_queue_manager) {
+                let named = (
+                    ObjectClass::Queue,
+                    format!("FWDQ of DLQRULE({})", rule.name),
+                );
+                all.0.entry(queue.to_string()).or_default().push(named);
+            }
+        }
+        all
+    }
+
+    /// A sentence for the deletion of an object; `None` if nothing names it.
+    #[must_use]
+    pub fn warning(&self, class: ObjectClass, name: &str) -> Option<String> {
+        let all = self.0.get(name)?.iter().filter(|it| it.0 == class);
+        let named = Vec::from_iter(all.clone().take(NAMED_MAX).map(|it| it.1.as_str())).join(", ");
+        let more = match all.count() {
+            0 => return None,
+            1..=NAMED_MAX => String::new(),
+            count => format!(" and {} more", count.saturating_sub(NAMED_MAX)),
+        };
+        Some(format!(
+            "{name} is still named by {named}{more}, which cannot work without it."
+        ))
+    }
+}
+
+const TOPIC: ObjectClass = ObjectKind::Kept(KeptKind::Topic).class();
+
+/// The others may name the queue of another queue manager, or one that is made when it is needed.
+fn must_be_here(subject: &Subject, keyword: &str, queue_manager: &QueueManager) -> bool {
+    match (keyword, subject) {
+        ("DEST", Subject::Object { name, .. }) => {
+            let subscription = KeptName::new(KeptKind::Subscription, name).ok();
+            let settings = subscription
+                .and_then(|it| queue_manager.kept.get(&it))
+                .map(|it| it.settings());
+            settings.is_some_and(|it| {
+                let there = it.text("DESTQMGR").unwrap_or_default();
+                it.text("DESTCLAS") != Some("MANAGED")
+                    && (there.is_empty() || there == queue_manager.attributes.name.as_str())
+            })
+        }
+        _ => !matches!(keyword, "RNAME" | "DLQNAME" | "EXPNAME" | "FWDQ"),
+    }
+}
+
+/// Why a remote queue leads nowhere. The members of a cluster may still come.
+fn lacks_route(subject: &Subject, there: &str, queue_manager: &QueueManager) -> Option<String> {
+    let Subject::Object { name, .. } = subject else {
+        return None;
+    };
+    let (name, mut channels) = (QueueName::new(name).ok()?, queue_manager.channels.values());
+    let says = |keyword| {
+        queue_manager
+            .queues
+            .get(&name)
+            .and_then(|it| it.setting(keyword))
+            .is_some_and(|it| it.as_str().is_some_and(|it| !it.is_empty()))
+    };
+    let is_stranded = says("RNAME")
+        && !says("XMITQ")
+        && queue_manager.resolve_for_output(&name, None).is_err()
+        && !channels.any(|it| {
+            it.kind() == ObjectKind::ClusterReceiverChannel
+                && !it.base().name.as_str().starts_with("SYSTEM.")
+        });
+    is_stranded.then(|| {
+        format!("no transmission queue leads to {there}; define one of that name, or set XMITQ")
+    })
+}
+
+/// Whether an attribute is the name of a topic object.
+fn names_topic(subject: &Subject, keyword: &str, queue_manager: &QueueManager) -> bool {
+    let Subject::Object { kind, name } = subject else {
+        return false;
+    };
+    let is_alias = *kind == ObjectKind::AliasQueue && keyword == "TARGET";
+    let name = QueueName::new(name).ok().filter(|_| is_alias);
+    matches!(keyword, "TOPICOBJ" | "TPROOT")
+        || name.is_some_and(|name| queue_manager.topic_alias(&name).is_some())
+}
+
+/// What an attribute names that is not there.
+pub(crate) fn missing(
+    subject: &Subject,
+    keyword: &str,
+    value: &AttributeValue,
+    queue_manager: &QueueManager,
+) -> Option<String> {
+    let name = value.as_str().filter(|name| !name.is_empty())?;
+    if keyword == "CONNAUTH" {
+        let why = queue_manager.connection_authentication().err()?;
+        return Some(format!("{why}, so all applications are refused"));
+    }
+    if keyword == "SSLCIPH" {
+        let why = CipherSpec::parse(name).err()?;
+        return Some(format!("the channel admits nobody: {why}"));
+    }
+    if matches!(keyword, "AUTOQ" | "TMPMODEL") {
+        let (wanted, word) = match keyword {
+            "AUTOQ" => (DefinitionType::PermanentDynamic, "PERMDYN"),
+            _ => (DefinitionType::TemporaryDynamic, "TEMPDYN"),
+        };
+        let queue = queue_manager.queues.get(&QueueName::new(name).ok()?);
+        let fits =
+            matches!(queue, Some(Queue::Model(model)) if model.template.definition_type == wanted);
+        if fits && keyword == "AUTOQ" {
+            return exclusive_model_problem(queue_manager, ObjectKind::ModelQueue, name);
+        }
+        return (!fits).then(|| format!("there is no model queue {name} with DEFTYPE({word})"));
+    }
+    if names_topic(subject, keyword, queue_manager) {
+        let missing = queue_manager.resolve_topic(name, "x").is_err();
+        return missing.then(|| format!("there is no topic object {name}"));
+    }
+    let spec = match subject {
+        Subject::QueueManager => queue_manager_attribute(keyword),
+        Subject::Object { kind, .. } => kind.attribute(keyword),
+        Subject::ChannelRule { .. } | Subject::Authority { .. } => return None,
+    };
+    let form = spec.ok()?.form;
+    if form == AttributeForm::ProcessName {
+        let name = ProcessName::new(name).ok()?;
+        let there = queue_manager.processes.contains_key(&name);
+        return (!there).then(|| format!("there is no process {name}"));
+    }
+    if keyword == "RQMNAME" {
+        return lacks_route(subject, name, queue_manager);
+    }
+    if form != AttributeForm::QueueName || !must_be_here(subject, keyword, queue_manager) {
+        return None;
+    }
+    let name = QueueName::new(name).ok()?;
+    let transmits = matches!(keyword, "XMITQ" | "DEFXMITQ");
+    match queue_manager.queues.get(&name) {
+        None if queue_manager.resolve_for_output(&name, None).is_ok() => None,
+        None => Some(format!("{NO_QUEUE}{name}")),
+        Some(Queue::Local(q)) if transmits && q.usage != Usage::Transmission => {
+            Some(format!("queue {name} is not a transmission queue"))
+        }
+        Some(_) => None,
+    }
+}
