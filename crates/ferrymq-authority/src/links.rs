@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
-    Authority, AuthorityObject, AuthorityProfile, Queue, QueueManager, TargetType, Usage,
+    Authority, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager, TargetType, Usage,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
-use crate::rights::{Grant, ObjectName, User, allowed_by, deciding, entities, records_of, words};
+use crate::rights::{Grant, ObjectName, User, allowed_by, deciding, entities, words};
 
 /// Links in a row. Beyond them a pattern grants nothing.
 const DEPTH_MAX: usize = 16;
@@ -121,8 +121,8 @@ fn all_match(records: &[Grant<'_>], name: &str) -> bool {
 /// One question about a user's authorities, with the linked names that it leads to.
 pub(crate) struct Evaluation<'a> {
     objects: &'a QueueManager,
-    /// All records of the user and its groups.
-    records: Vec<Grant<'a>>,
+    /// The user and its groups.
+    entities: Vec<Entity>,
     /// The names that are being evaluated. A link back to one of them restricts nothing further.
     path: Vec<ObjectName>,
     /// The answers for linked names. `None` restricts nothing.
@@ -135,7 +135,7 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn new(objects: &'a QueueManager, user: &User) -> Self {
         Self {
             objects,
-            records: records_of(objects, entities(user)),
+            entities: entities(user),
             path: Vec::new(),
             known: BTreeMap::new(),
             reasons: BTreeSet::new(),
@@ -148,7 +148,7 @@ impl<'a> Evaluation<'a> {
         name: &ObjectName,
         closed: &[&QueueName],
     ) -> BTreeSet<Authority> {
-        let all = deciding(self.objects, &self.records, name.0, &name.1);
+        let all = deciding(self.objects, &self.entities, name.0, &name.1);
         let links = if all.iter().any(|it| it.profile.is_generic()) {
             Links::of(self.objects, name)
         } else {
@@ -210,7 +210,7 @@ impl<'a> Evaluation<'a> {
         }
         // A remote queue is the usual route to a queue manager that applications may not name. So only a record for that one closes it.
         let is_open = name.0 == AuthorityObject::RemoteQueueManager
-            && (deciding(self.objects, &self.records, name.0, &name.1).iter())
+            && (deciding(self.objects, &self.entities, name.0, &name.1).iter())
                 .all(|it| is_everything(it.profile));
         let found = if is_open {
             None

@@ -1,6 +1,8 @@
 //! The records that decide for a queue whose name has an adapted form. See `docs/adr/0023-queue-names.md`.
 
-use ferrymq_objects::{Queue, QueueManager, Usage};
+use ferrymq_objects::{
+    AuthorityObject, AuthorityProfile, AuthorityRecords, Queue, QueueManager, Usage,
+};
 use ferrymq_types::{Glob, QueueName};
 
 use crate::profiles::{best, most_specific, restriction, specificity};
@@ -27,9 +29,12 @@ impl QueueForms {
             return None;
         }
         // The definitions lack dynamic queues, but a profile may have the name.
-        let profiles = objects.authorities.keys();
-        let named = profiles
-            .filter_map(|profile| QueueName::new(profile.as_str()).ok())
+        // Its text is that of the adapted form up to the first replaced character, or to the cut.
+        let start = given.mq_name().split('_').next().unwrap_or_default();
+        let start = start.get(..QueueName::STEM_LENGTH_MAX).unwrap_or(start);
+        let named = (objects.profiles_starting(AuthorityObject::Queue, start))
+            .filter(|(profile, _)| !profile.is_generic())
+            .filter_map(|(profile, _)| QueueName::new(profile.as_str()).ok())
             .find(|name| name.has_two_forms() && *name == given);
         // Only a weak hash ties the end of the caller's name to a queue that is stored without it.
         let stored = objects.queues.get(&given).map(|queue| &queue.base().name);
@@ -40,6 +45,23 @@ impl QueueForms {
             is_cut_failure_queue: name.is_cut() && takes_failed_messages(objects, name),
             name: name.clone(),
         })
+    }
+
+    /// The profiles that may decide, in order.
+    pub(crate) fn profiles<'a>(
+        &self,
+        objects: &'a QueueManager,
+    ) -> Vec<(&'a AuthorityProfile, &'a AuthorityRecords)> {
+        let object = AuthorityObject::Queue;
+        if self.name.stem().is_some() {
+            return objects.profiles_starting(object, "").collect();
+        }
+        let former = self.former.iter().map(QueueName::as_str);
+        let forms = former.chain([self.name.as_str(), self.name.mq_name()]);
+        let mut all = Vec::from_iter(forms.flat_map(|it| objects.profiles_for(object, it)));
+        all.sort_by_key(|it| it.0);
+        all.dedup_by_key(|it| it.0);
+        all
     }
 
     /// Tells the operator why profiles count that do not match the name.

@@ -3,7 +3,7 @@
 //! Source: IBM MQ, "How authorizations work", "Authorizations for MQI calls", "Using OAM generic profiles".
 
 use core::fmt;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use ferrymq_objects::{
     Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager,
@@ -98,8 +98,7 @@ pub fn grants<'a>(
     object: AuthorityObject,
     name: &str,
 ) -> Vec<Grant<'a>> {
-    let records = records_of(queue_manager, entities(user));
-    deciding(queue_manager, &records, object, name)
+    deciding(queue_manager, &entities(user), object, name)
 }
 
 /// The profiles that decide for one user or group, and what they list together. [`rights`] may allow less on a linked queue.
@@ -110,39 +109,17 @@ pub fn entity_rights<'a>(
     object: AuthorityObject,
     name: &str,
 ) -> (Vec<&'a AuthorityProfile>, BTreeSet<Authority>) {
-    let records = records_of(queue_manager, [entity.clone()].into_iter());
-    let records = deciding(queue_manager, &records, object, name);
+    let records = deciding(queue_manager, core::slice::from_ref(entity), object, name);
     let allowed = records.iter().map(|it| it.authorities.clone());
     let allowed = allowed.reduce(|one, other| &one & &other);
     let profiles = records.iter().map(|it| it.profile).collect();
     (profiles, allowed.unwrap_or_default())
 }
 
-/// All records of these users and groups, in their order.
-pub(crate) fn records_of(
-    queue_manager: &QueueManager,
-    entities: impl Iterator<Item = Entity>,
-) -> Vec<Grant<'_>> {
-    let places: BTreeMap<_, _> = entities.zip(0_usize..).collect();
-    let mut found = Vec::new();
-    for (profile, records) in &queue_manager.authorities {
-        let own = records
-            .iter()
-            .filter(|(entity, _)| places.contains_key(entity));
-        found.extend(own.map(|(entity, authorities)| Grant {
-            entity,
-            profile,
-            authorities,
-        }));
-    }
-    found.sort_by_key(|it| places.get(it.entity));
-    found
-}
-
-/// Those of [`records_of`] that count for an object.
+/// The records of these users and groups that count for an object, in their order.
 pub(crate) fn deciding<'a>(
-    queue_manager: &QueueManager,
-    records: &[Grant<'a>],
+    queue_manager: &'a QueueManager,
+    entities: &[Entity],
     object: AuthorityObject,
     name: &str,
 ) -> Vec<Grant<'a>> {
@@ -150,29 +127,38 @@ pub(crate) fn deciding<'a>(
     let forms = is_queue
         .then(|| QueueForms::of(queue_manager, name))
         .flatten();
-    let is_covering = |it: &Grant<'_>| {
-        it.profile.object() == object && (forms.is_some() || covers(it.profile, name))
+    let profiles = if let Some(forms) = &forms {
+        forms.profiles(queue_manager)
+    } else {
+        let mut profiles = queue_manager.profiles_for(object, name);
+        profiles.retain(|(profile, _)| covers(profile, name));
+        profiles
     };
-    records
-        .chunk_by(|a, b| a.entity == b.entity)
-        .flat_map(|own| {
-            let records = Vec::from_iter(own.iter().copied().filter(is_covering));
-            if let Some(forms) = &forms {
-                return forms.deciding(&records);
-            }
-            let mut deciding = Vec::from_iter(best(&records, name));
-            deciding.extend(restriction(&records, name, &deciding));
-            deciding
-        })
-        .collect()
+    let of_entity = |entity| {
+        let records = Vec::from_iter(profiles.iter().filter_map(|&(profile, records)| {
+            let (entity, authorities) = records.get_key_value(entity)?;
+            Some(Grant {
+                entity,
+                profile,
+                authorities,
+            })
+        }));
+        if let Some(forms) = &forms {
+            return forms.deciding(&records);
+        }
+        let mut deciding = Vec::from_iter(best(&records, name));
+        deciding.extend(restriction(&records, name, &deciding));
+        deciding
+    };
+    entities.iter().flat_map(of_entity).collect()
 }
 
 /// The user and its groups.
-pub(crate) fn entities(user: &User) -> impl Iterator<Item = Entity> {
+pub(crate) fn entities(user: &User) -> Vec<Entity> {
     let groups = user.groups.iter().map(String::as_str);
     let groups = groups.filter(|g| *g != EVERYBODY).chain([EVERYBODY]);
     let groups = groups.map(|g| Entity::Group(g.to_owned()));
-    core::iter::once(Entity::Principal(user.name.clone())).chain(groups)
+    Vec::from_iter(core::iter::once(Entity::Principal(user.name.clone())).chain(groups))
 }
 
 /// The right to define objects is looked up by the name of their kind, which no pattern of names covers.
@@ -334,17 +320,17 @@ fn withheld_grant(
     (object, name): &ObjectName,
     missing: &BTreeSet<Authority>,
 ) -> Option<String> {
-    let entities = Vec::from_iter(entities(user));
-    let (profile, _) = queue_manager
-        .authorities
-        .iter()
-        .find(|(profile, records)| {
-            let mut own = entities.iter().filter_map(|it| records.get(it));
-            profile.object() == *object
-                && own.any(|allowed| !allowed.is_disjoint(missing))
-                && covers(profile, name)
-                && !profile.can_open(name)
-        })?;
+    let entities = entities(user);
+    let (profile, _) =
+        queue_manager
+            .profiles_for(*object, name)
+            .into_iter()
+            .find(|(profile, records)| {
+                let mut own = entities.iter().filter_map(|it| records.get(it));
+                own.any(|allowed| !allowed.is_disjoint(missing))
+                    && covers(profile, name)
+                    && !profile.can_open(name)
+            })?;
     Some(format!(
         "PROFILE({}) grants access only to names that have a part in the place of **. To open this one, set a record with PROFILE('{name}')",
         profile.as_str()

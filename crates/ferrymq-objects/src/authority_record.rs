@@ -305,6 +305,11 @@ impl AuthorityProfile {
         })
     }
 
+    /// A bound of a range of profiles. Its text need not be valid.
+    pub(crate) const fn bound(object: AuthorityObject, profile: String) -> Self {
+        Self { object, profile }
+    }
+
     /// The kind of objects.
     #[must_use]
     pub const fn object(&self) -> AuthorityObject {

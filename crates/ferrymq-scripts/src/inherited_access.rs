@@ -191,7 +191,7 @@ fn wide_grants<'a>(
         }
     }
     holders.into_iter().flat_map(move |entity| {
-        // This copy is for speed: a lookup reads every profile, and a dump has an exact one for each object.
+        // Only the wide profiles are to decide.
         let own = wide
             .iter()
             .filter(|(_, records)| records.contains_key(entity));

@@ -17,6 +17,11 @@ impl Glob {
     /// Whether `pattern` matches all of `text`. The time is at most proportional to the product of their lengths.
     #[must_use]
     pub fn matches(self, pattern: &str, text: &str) -> bool {
+        // Most patterns already differ before their first wildcard. A dot there may be omitted with a `**`.
+        let literal = pattern.split(['*', '?']).next().unwrap_or_default();
+        if !text.starts_with(literal.trim_end_matches('.')) {
+            return false;
+        }
         if self == Self::OptionalQualifiers {
             return Self::Qualifiers.matches(pattern, text)
                 || (pattern.contains("**") && matches_omitting(pattern, text));

@@ -35,6 +35,9 @@ impl Putter {
             if !push_name(&mut names, &user.name, BYTES_MAX) {
                 names.push(0);
             }
+            // Only a list that must be cut is worth reading every record for.
+            let lengths = user.groups.iter().map(|it| it.len().saturating_add(1));
+            let all_fit = lengths.fold(names.len(), usize::saturating_add) <= SPARE_BYTES_MAX;
             let (granted, spare): (Vec<_>, Vec<_>) = user.groups.iter().partition(|name| {
                 let group = Entity::Group((*name).clone());
                 let records = all
@@ -42,12 +45,13 @@ impl Putter {
                     .into_iter()
                     .flat_map(|it| it.authorities.values());
                 let own = records.filter_map(|it| it.get(&group));
-                own.flatten().any(|it| {
-                    matches!(
-                        it,
-                        Authority::Put | Authority::Publish | Authority::Subscribe
-                    )
-                })
+                all_fit
+                    || own.flatten().any(|it| {
+                        matches!(
+                            it,
+                            Authority::Put | Authority::Publish | Authority::Subscribe
+                        )
+                    })
             });
             for (groups, length_max) in [(granted, BYTES_MAX), (spare, SPARE_BYTES_MAX)] {
                 for group in groups {

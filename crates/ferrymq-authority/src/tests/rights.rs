@@ -456,3 +456,44 @@ fn the_refusal_names_a_grant_that_does_not_reach_the_shorter_name() {
     assert_eq!(refusal("app Apps", Authority::Put), [""; 0]);
     assert_eq!(refusal("app", Authority::Get), [""; 0]);
 }
+
+#[test]
+fn a_lookup_finds_every_profile_that_covers_a_name() {
+    let words = |parts: &[&str]| {
+        let mut all = vec![String::new()];
+        for _ in 0..4 {
+            let longer = all
+                .iter()
+                .flat_map(|it| parts.iter().map(move |end| format!("{it}{end}")));
+            all = Vec::from_iter(BTreeSet::from_iter(longer.chain(all.clone())));
+        }
+        all.split_off(1)
+    };
+    let mut bench = Bench::new();
+    for profile in words(&["A", "B", ".", "*", "**", "?"]) {
+        bench.record(&format!("QUEUE {profile} GROUP(g) PUT"));
+    }
+    bench.record("TOPIC ** GROUP(g) PUB");
+    let (objects, kind) = (bench.objects(), AuthorityObject::Queue);
+    for name in words(&["A", "B", "."]) {
+        let covers = |it: &&AuthorityProfile| it.covers(&name);
+        let found = objects.profiles_for(kind, &name).into_iter().map(|it| it.0);
+        let all = objects.authorities.keys().filter(|it| it.object() == kind);
+        assert!(found.filter(covers).eq(all.filter(covers)), "{name}");
+    }
+}
+
+#[test]
+fn a_lookup_reads_no_profile_of_another_team() {
+    let mut bench = Bench::new();
+    bench.record("QUEUE ** GROUP(ops) DSP");
+    for team in 0..1000 {
+        bench.record(&format!("QUEUE APP{team}.** GROUP(team{team}) PUT"));
+        bench.record(&format!("QUEUE APP{team}.IN GROUP(ops) GET"));
+    }
+    let read = bench
+        .objects()
+        .profiles_for(AuthorityObject::Queue, "APP7.IN");
+    let read = Vec::from_iter(read.iter().map(|it| it.0.as_str()));
+    assert_eq!(read, ["**", "APP7.**", "APP7.IN"]);
+}

@@ -2,6 +2,7 @@
 
 pub(crate) mod attributes;
 pub(crate) mod backout_sources;
+mod covering;
 pub(crate) mod replicas;
 
 use core::time::Duration;
