@@ -133,6 +133,43 @@ impl Unit {
         Ok(response)
     }
 
+    async fn get_more(
+        &mut self,
+        queue: Option<&QueueHandle>,
+        get: GetRequest,
+        count: usize,
+    ) -> Result<Vec<Message>, Fault> {
+        self.check().await?;
+        let handle = match queue {
+            Some(queue) => queue.on(&self.link).await?.queue_handle,
+            None => 0,
+        };
+        let call = Call::Get(GetCall {
+            get: Some(get),
+            syncpoint: self.id(),
+            handle,
+            ..GetCall::default()
+        });
+        self.spoiled = true;
+        let answers = (0..count).map(|_| self.link.send(call.clone()));
+        // All are awaited, so that no get is under way when the caller backs out.
+        let mut responses = Vec::new();
+        for answer in answers.collect::<Result<Vec<_>, _>>()? {
+            responses.push(self.link.receive(answer).await);
+        }
+        let mut messages = Vec::new();
+        for response in responses {
+            if let Response::Get(got) = response? {
+                messages.extend(message_of(got));
+            }
+        }
+        self.spoiled = false;
+        for message in &messages {
+            self.link.gate.note(|exchanges| exchanges.got(message));
+        }
+        Ok(messages)
+    }
+
     /// While the unit is empty, the connection can move although the get waits, unless that is for one particular message.
     async fn get(&mut self, call: Call) -> Result<Response, Fault> {
         let is_particular = matches!(&call, Call::Get(GetCall { get: Some(get), .. })
@@ -340,6 +377,34 @@ impl Transaction {
         match Box::pin(self.call(queue, usize::MAX, &call)).await? {
             Response::Get(response) => Ok(response),
             _ => Err(ClientError::UnexpectedAnswer.into()),
+        }
+    }
+
+    /// Gets up to `count` further messages in one round trip, without waiting for any to arrive. It gets none unless the transaction
+    /// already has work.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`], for any of them. The transaction may then hold messages that were not returned, so it cannot be committed.
+    pub async fn get_more(
+        &mut self,
+        queue: Option<&QueueHandle>,
+        mut get: GetRequest,
+        count: usize,
+    ) -> Result<Vec<Message>, ConnectionError> {
+        let Some(unit) = self.unit.as_mut().filter(|it| it.has_work) else {
+            return Ok(Vec::new());
+        };
+        if let Some(queue) = queue {
+            if !queue.belongs_to(&self.connection) {
+                return Ok(Vec::new());
+            }
+            get.queue = queue.name();
+        }
+        get.wait_ms = 0;
+        match unit.get_more(queue, get, count).await {
+            Ok(messages) => Ok(messages),
+            Err(Fault::Refused(error)) => Err(error.into()),
+            Err(Fault::Lost) => Err(unit.backed_out()),
         }
     }
 

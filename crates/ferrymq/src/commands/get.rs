@@ -19,7 +19,10 @@ use crate::output::{Output, plural};
 use crate::parse::Count;
 
 /// Messages of one unit of work: many share one sync, and few come again if it fails.
-const BATCH: u64 = 64;
+const BATCH: u64 = 256;
+
+/// Messages up to this length are got together, in one round trip.
+const SHORT_BYTES: u32 = 64 * 1024;
 
 /// Files that may have the name of one message id, since ids need not be unique.
 const SAME_NAME_MAX: u32 = 10_000;
@@ -113,14 +116,21 @@ struct Getter<'a> {
 impl Getter<'_> {
     /// Gets and writes out messages of one unit of work, and commits it. Returns how many; 0 if there are none.
     async fn batch(&self, invocation: &mut Invocation, before: u64) -> Result<u64, Failure> {
-        let mut transaction = self.connection.transaction();
-        let got = match self.fill(invocation, &mut transaction, before).await {
-            Ok(got) => got,
-            Err(failure) => {
-                // The messages are not at fault, so their backout counts stay. The first failure is the one to report.
-                drop(transaction.release().await);
-                return Err(failure);
+        // Gets that search could overtake each other.
+        let args = self.args;
+        let mut together = args.selector.is_none() && args.correl.is_none() && args.id.is_none();
+        let (transaction, got) = loop {
+            let mut transaction = self.connection.transaction();
+            let filled = self
+                .fill(invocation, &mut transaction, before, together)
+                .await;
+            if let Ok(Some(got)) = filled {
+                break (transaction, got);
             }
+            // The messages are not at fault, so their backout counts stay. The first failure is the one to report.
+            drop(transaction.release().await);
+            filled?;
+            together = false;
         };
         if self.args.rollback && got > 0 {
             for result in transaction.back_out(&self.args.cause).await? {
@@ -136,12 +146,14 @@ impl Getter<'_> {
         Ok(got)
     }
 
+    /// `None`, with nothing written, if a get that was sent `together` with others was refused: they may have overtaken its message.
     async fn fill(
         &self,
         invocation: &mut Invocation,
         transaction: &mut Transaction,
         before: u64,
-    ) -> Result<u64, Failure> {
+        together: bool,
+    ) -> Result<Option<u64>, Failure> {
         let mut got: u64 = 0;
         // A message that is to fail has a unit of work of its own.
         let batch = if self.args.rollback { 1 } else { BATCH };
@@ -177,11 +189,30 @@ impl Getter<'_> {
                 }
                 break;
             };
-            self.write_out(invocation, transaction.queue_manager(), message)?;
-            got = got.saturating_add(1);
+            let more = if got == 0 && together && message.data.len() <= SHORT_BYTES as usize {
+                let wanted =
+                    (1..batch).take_while(|it| !self.args.count.is_reached_by(before + it));
+                let request = wire::GetRequest {
+                    length_max: SHORT_BYTES,
+                    ..self.request.clone()
+                };
+                match transaction
+                    .get_more(self.queue, request, wanted.count())
+                    .await
+                {
+                    Ok(more) => more,
+                    Err(_) => return Ok(None),
+                }
+            } else {
+                Vec::new()
+            };
+            for message in [message].into_iter().chain(more) {
+                self.write_out(invocation, transaction.queue_manager(), message)?;
+                got = got.saturating_add(1);
+            }
         }
         invocation.output.flush()?;
-        Ok(got)
+        Ok(Some(got))
     }
 
     fn write_out(
