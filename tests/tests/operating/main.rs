@@ -1,6 +1,7 @@
 //! What an operator does from a shell: create a cluster, bring files from other products, and upgrade.
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
+mod bulk;
 mod compatibility;
 mod daily;
 mod deployment;

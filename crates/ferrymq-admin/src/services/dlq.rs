@@ -482,9 +482,8 @@ async fn read(
     let message_id = MessageId::from_slice(id).ok_or(ReasonCode::MATCH_OPTIONS_ERROR)?;
     let found = connection.ask(request::FindDead { message_id }).await?;
     let mut found = found.into_iter();
-    let found = match found.find(|item| view.allows(item.queue.1.as_str(), Authority::Browse)) {
-        Some(item) => reading::describe(connection, item, false).await?,
-        None => None,
-    };
+    let found = found.find(|item| view.allows(item.queue.1.as_str(), Authority::Browse));
+    let mut found = reading::describe_first(connection, &mut Vec::from_iter(found), false).await?;
+    let found = found.pop().and_then(|(_, read)| read);
     Ok(found.ok_or(ReasonCode::NO_MSG_AVAILABLE)?)
 }

@@ -402,7 +402,7 @@ fn dead_letters(rig: &mut Rig) {
         }
         .into(),
         request::UndoSources(None).into(),
-        request::MessageState(dlq, got.sequence).into(),
+        request::MessageStates(vec![(dlq, got.sequence)]).into(),
         request::ReleaseFault(name("DEEP")).into(),
         request::TakeOverdue.into(),
         request::RuleHits.into(),

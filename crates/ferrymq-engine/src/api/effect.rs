@@ -357,6 +357,8 @@ pub struct MovedPage {
     pub skipped: u64,
     /// Those that are meant and cannot be moved, and why.
     pub refused: Vec<(MessageId, ReasonCode)>,
+    /// The result for each message that was tried, if the filter has positions.
+    pub results: Vec<(Sequence, Result<(), ReasonCode>)>,
     /// Those that are meant, if they stay ([`crate::MoveTo::Here`]).
     pub found: Vec<DumpItem>,
     /// Why a job waits before the next message.

@@ -131,7 +131,7 @@ pub enum Reply {
     /// The queues that may hold such a message, and where the search continues.
     Located(Vec<QueueName>, Option<ObjectId>),
     /// `None` if the message has left its queue.
-    MessageState(Option<MessageState>),
+    MessageStates(Vec<Option<MessageState>>),
     /// The messages of a queue by state.
     StateCounts(StateCounts),
     /// A page of the groups of dead letters. Empty after the last.

@@ -348,9 +348,11 @@ impl Engine {
                 let (queues, next) = self.queues.locate(it.0, it.1);
                 at_once(Reply::Located(queues, next))
             }
-            Request::MessageState(it) => at_once(Reply::MessageState(
-                status_handler!(self).message_state(it.0, it.1),
-            )),
+            Request::MessageStates(it) => {
+                let status = status_handler!(self);
+                let states = it.0.iter().map(|it| status.message_state(it.0, it.1));
+                at_once(Reply::MessageStates(states.collect()))
+            }
             Request::CountStates(it) => {
                 status_handler!(self).examine(&it.0, |q| Reply::StateCounts(q.state_counts()))
             }

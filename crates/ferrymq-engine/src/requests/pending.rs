@@ -254,6 +254,8 @@ pub(crate) struct PendingMove {
     /// Returned with the answer, if the caller passed one.
     pub(crate) operation: Option<Box<Operation>>,
     pub(crate) last: Sequence,
+    /// Up to here, no message outside `places` can match.
+    pub(crate) searched: Sequence,
     /// The places of the page, and the rows that are at hand.
     pub(crate) places: Vec<Sequence>,
     pub(crate) rows: BTreeMap<Sequence, Box<MessageRow>>,

@@ -198,6 +198,7 @@ pub(super) fn sum(
     later.moved += earlier.moved;
     later.skipped += earlier.skipped;
     later.replaced += earlier.replaced;
+    later.results.extend(&earlier.results);
     later.depth = later.depth.max(earlier.depth).max(later.examined);
     later.last_position = later.last_position.max(earlier.last_position);
     if later.operation.is_empty() {

@@ -9,7 +9,6 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::authorities::is_dead_letter_queue;
 use ferrymq_runtime::engine_thread::handle::Connection;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
-use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::asked::{self, Asked};
@@ -236,32 +235,32 @@ impl<'a> Reader<'a> {
             if listing.newest_first {
                 items.reverse();
             }
-            // Together, because each request to the engine waits behind the pages of running operations.
             while !items.is_empty() {
-                let (first, rest) = reading::load_first(self.connection, items).await?;
-                let positions: Vec<u64> = first.iter().map(|item| item.sequence.get()).collect();
-                let connection = self.connection;
-                let reads = first
-                    .into_iter()
-                    .map(|item| read(connection, &asked, item, data_max));
-                let reads = join_all(reads.collect::<Vec<_>>()).await;
-                let last = positions.last().copied();
-                for (position, read) in positions.into_iter().zip(reads) {
-                    let (bytes, found) = read?;
-                    self.bytes = self.bytes.saturating_add(bytes);
-                    page.messages.extend(found);
+                let failed = items.iter().filter(|it| it.backout_count > 0);
+                let failed = BTreeSet::from_iter(failed.map(|it| it.sequence));
+                let reads = reading::describe_first(self.connection, &mut items, false).await?;
+                let last = reads.last().map(|it| it.0);
+                for (position, read) in reads {
+                    if let Some(read) = read {
+                        self.bytes = self.bytes.saturating_add(read.data_length);
+                        let has_failed = failed.contains(&position);
+                        page.messages
+                            .extend(shown(&asked, read, has_failed, data_max).await?);
+                    }
                     let is_last = Some(position) == last;
                     if page.messages.len() >= request.limit as usize
                         || self.bytes > READ_BYTES_MAX
-                        || is_last && !rest.is_empty() && asked.contains.is_some() && self.is_late()
+                        || is_last
+                            && !items.is_empty()
+                            && asked.contains.is_some()
+                            && self.is_late()
                     {
-                        if !is_last || !rest.is_empty() || listed.next.is_some() {
-                            page.next_position = position;
+                        if !is_last || !items.is_empty() || listed.next.is_some() {
+                            page.next_position = position.get();
                         }
                         return Ok(page);
                     }
                 }
-                items = rest;
             }
             match listed.next {
                 Some(next) if !self.is_late() => listing.continue_from(next),
@@ -300,17 +299,13 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The length of a message, and the message unless it has left or lacks the text that is wanted.
-async fn read(
-    connection: &Connection,
+/// A message as a listing shows it; `None` if it lacks the text that is wanted.
+async fn shown(
     asked: &Asked,
-    item: DumpItem,
+    mut read: pb::ReadMessageResponse,
+    has_failed: bool,
     data_max: u32,
-) -> Result<(u64, Option<pb::ReadMessageResponse>), Failure> {
-    let has_failed = item.backout_count > 0;
-    let Some(mut read) = reading::describe(connection, item, false).await? else {
-        return Ok((0, None));
-    };
+) -> Result<Option<pb::ReadMessageResponse>, Failure> {
     if read.state == "delayed" && !has_failed {
         "scheduled".clone_into(&mut read.state);
     }
@@ -318,9 +313,9 @@ async fn read(
         if let Some(text) = &asked.contains
             && !pages::has(message.data.clone(), text.clone()).await?
         {
-            return Ok((read.data_length, None));
+            return Ok(None);
         }
         message.data.truncate(data_max as usize);
     }
-    Ok((read.data_length, Some(read)))
+    Ok(Some(read))
 }

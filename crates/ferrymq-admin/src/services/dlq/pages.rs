@@ -313,6 +313,12 @@ impl Moving {
         sum.matched = sum.matched.saturating_add(page.matched);
         sum.moved = sum.moved.saturating_add(page.moved);
         sum.skipped = sum.skipped.saturating_add(page.skipped);
+        if self.pages.asked.order.filter.places.is_some() {
+            let code = |result: Result<(), ReasonCode>| result.err().map_or(0, ReasonCode::get);
+            let results = page.results.into_iter();
+            sum.results
+                .extend(results.map(|(at, result)| (at.get(), code(result))));
+        }
         for (message_id, reason) in page.refused {
             let (count, _) = self.refusals.entry(reason.get()).or_insert((0, message_id));
             *count = count.saturating_add(1);
@@ -369,7 +375,8 @@ pub(super) struct Browsing {
     /// No further page is asked for after this time.
     deadline: Option<Instant>,
     next_position: u64,
-    found: VecDeque<DumpItem>,
+    found: Vec<DumpItem>,
+    described: VecDeque<pb::ReadMessageResponse>,
     examined: u64,
     skipped: u64,
     /// No page comes any more; the last answer has been given.
@@ -386,7 +393,8 @@ impl Browsing {
             deadline: (request.scan_ms > 0)
                 .then(|| Instant::now() + Duration::from_millis(request.scan_ms.into())),
             next_position: 0,
-            found: VecDeque::new(),
+            found: Vec::new(),
+            described: VecDeque::new(),
             examined: 0,
             skipped: 0,
             end: false,
@@ -398,19 +406,20 @@ impl Browsing {
         mut self,
     ) -> Result<Option<(pb::BrowseMessagesResponse, Self)>, Status> {
         while !self.done {
-            let found = match self.found.pop_front() {
-                Some(item) => {
-                    let read = reading::describe(&self.pages.connection, item, self.export).await;
-                    match read.map_err(|failure| self.pages.fail(failure))? {
-                        Some(mut read) => {
-                            if let Some(message) = &mut read.message {
-                                message.data.truncate(self.data_max);
-                            }
-                            Some(read)
-                        }
-                        // It has left its queue since.
-                        None => continue,
+            let found = match self.described.pop_front() {
+                Some(mut read) => {
+                    if let Some(message) = &mut read.message {
+                        message.data.truncate(self.data_max);
                     }
+                    Some(read)
+                }
+                None if !self.found.is_empty() => {
+                    let connection = &self.pages.connection;
+                    let reads = reading::describe_first(connection, &mut self.found, self.export);
+                    let reads = reads.await.map_err(|failure| self.pages.fail(failure))?;
+                    self.described
+                        .extend(reads.into_iter().filter_map(|it| it.1));
+                    continue;
                 }
                 None if self.end => None,
                 None => {
@@ -420,7 +429,7 @@ impl Browsing {
                     self.end = self.pages.is_over(&page)
                         || self.deadline.is_some_and(|end| end <= Instant::now());
                     self.next_position = if page.end { 0 } else { page.next.get() };
-                    self.found = page.found.into();
+                    self.found = page.found;
                     continue;
                 }
             };

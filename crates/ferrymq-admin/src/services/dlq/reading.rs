@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use ferrymq_engine::{DumpItem, Failure, Ruling, request};
+use ferrymq_engine::{DumpItem, Failure, MessageState, Ruling, request};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_proto::storage_v1::ExportedSchedule;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_runtime::engine_thread::handle::{Connection, unexpected};
-use ferrymq_types::{BodyId, Message, MessageDescriptor, MessageRow, ReasonCode, Timestamp};
+use ferrymq_types::{
+    BodyId, Message, MessageDescriptor, MessageRow, ReasonCode, Sequence, Timestamp,
+};
 use prost::Message as _;
 
 use super::{asked, operation_text};
@@ -37,7 +39,7 @@ pub(crate) async fn load(
 }
 
 /// Reads the first messages in one blocking task. Returns their items, at least one, and the rest. A failure is left to [`load`].
-pub(super) async fn load_first(
+async fn load_first(
     connection: &Connection,
     mut items: Vec<DumpItem>,
 ) -> Result<(Vec<DumpItem>, Vec<DumpItem>), Failure> {
@@ -74,30 +76,57 @@ pub(crate) fn to_wire(connection: &Connection, message: &Message, item: &DumpIte
     }
 }
 
-/// As [`load`], with all that is known about the message.
-pub(super) async fn describe(
+/// A position, and all that is known about its message unless that has left.
+pub(super) type Described = (Sequence, Option<pb::ReadMessageResponse>);
+
+/// Takes the first of `items`, at least one, and describes them with one blocking task and one request to the engine.
+pub(super) async fn describe_first(
+    connection: &Connection,
+    items: &mut Vec<DumpItem>,
+    export: bool,
+) -> Result<Vec<Described>, Failure> {
+    let first;
+    (first, *items) = load_first(connection, std::mem::take(items)).await?;
+    let places = first.iter().map(|it| (it.queue.0, it.sequence));
+    let states = connection.ask(request::MessageStates(places.collect()));
+    let (mut described, mut first) = (Vec::new(), first.into_iter());
+    for state in states.await? {
+        let Some(item) = first.next() else { break };
+        let message = match load(connection, &item).await {
+            // The caller gets the messages before one that cannot be read.
+            Err(_) if !described.is_empty() => {
+                items.splice(..0, [item].into_iter().chain(first));
+                break;
+            }
+            loaded => loaded?,
+        };
+        let sequence = item.sequence;
+        let both = state.zip(message);
+        let read = both.map(|(state, it)| describe(connection, item, state, &it, export));
+        described.push((sequence, read));
+    }
+    Ok(described)
+}
+
+fn describe(
     connection: &Connection,
     item: DumpItem,
+    state: MessageState,
+    message: &Message,
     export: bool,
-) -> Result<Option<pb::ReadMessageResponse>, Failure> {
-    let state = connection
-        .ask(request::MessageState(item.queue.0, item.sequence))
-        .await?;
-    let (Some(state), Some(message)) = (state, load(connection, &item).await?) else {
-        return Ok(None);
-    };
+) -> pb::ReadMessageResponse {
     let descriptor = &message.descriptor;
     let done = descriptor
         .failure
         .as_ref()
         .and_then(|record| record.intervention.as_deref());
     let schedule = state.schedule(descriptor);
-    let mut wire = to_wire(connection, &message, &item);
+    let mut wire = to_wire(connection, message, &item);
     let died = message.dead_letter().and_then(|dead| dead.time());
     if let (Some(shown), Some(died)) = (&mut wire.descriptor, died) {
         shown.expiry = expiry_after_retry(descriptor, died);
     }
-    Ok(Some(pb::ReadMessageResponse {
+    pb::ReadMessageResponse {
         queue: item.queue.1.to_string(),
         position: item.sequence.get(),
         message: Some(wire),
@@ -116,12 +145,12 @@ pub(super) async fn describe(
             .and_then(|done| done.replaced.clone())
             .unwrap_or_default(),
         record: if export {
-            record_of(&message, item.backout_count, schedule)
+            record_of(message, item.backout_count, schedule)
         } else {
             Vec::new()
         }
         .into(),
-    }))
+    }
 }
 
 /// A dead letter does not expire. A retry gives it the tenths of a second that it had left when it failed, if it had any.

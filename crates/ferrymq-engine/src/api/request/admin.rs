@@ -108,8 +108,8 @@ requests! {
     /// One step of a search for ids, on the queues after this one.
     LocateMessage(MatchIds, Option<ObjectId>) -> Located(Vec<QueueName>, Option<ObjectId>), |_| Query;
 
-    /// The state of one message.
-    MessageState(ObjectId, Sequence) -> MessageState(Option<api::MessageState>), |_| Query;
+    /// The states of a page of messages; `None` for one that has left.
+    MessageStates(Vec<(ObjectId, Sequence)>) -> MessageStates(Vec<Option<api::MessageState>>), |_| Query;
 
     /// Counts the messages of a queue by state.
     CountStates(QueueName) -> StateCounts(StateCounts), |_| Query;

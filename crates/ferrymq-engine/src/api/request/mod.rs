@@ -147,7 +147,7 @@ request_enum! {
     AlterQueue Clear CloseQueue ReopenQueue ReleaseFault GiveRetained DeleteSubscription
     ClearRetained QueueStatistics StatisticsOf DynamicQueues FindDynamic OpenQueues Handles TopicStatus
     DurableQueues Uncommitted GetUnitOfWork OutcomeWindow Branches BranchCounts Dump Account
-    LogExtent IdsEnding ListMessages LocateMessage MessageState CountStates FindDead DeadGroups
+    LogExtent IdsEnding ListMessages LocateMessage MessageStates CountStates FindDead DeadGroups
     DeadLetterStatistics Alerts RuleHits AffectedBy TakeOverdue RetrySources
     UndoSources MovePage ResumeOperation Import PlanJob ControlJob Jobs
     // cluster.rs

@@ -7,7 +7,7 @@ mod import;
 mod jobs;
 mod service;
 
-use std::ops::Bound::Excluded;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_deadletter::cause_hash;
@@ -19,8 +19,8 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    ConnectionId, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply, RequestId, State, Step,
-    intervention_of, is_removed,
+    ConnectionId, Listing, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply, RequestId, State,
+    Step, intervention_of, is_removed,
 };
 use crate::catalog::Catalog;
 use crate::dead_letters::{Absence, Origin, Surveyed, embedded_header, origin_of};
@@ -28,7 +28,7 @@ use crate::entry::Entry;
 use crate::handlers::moves::move_handler;
 use crate::handlers::relocation::{Moving, Plan, relocation_handler, topic_of_origin};
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
-use crate::queues::{HEADERLESS, dump_item, is_full};
+use crate::queues::{HEADERLESS, QueueState, dump_item, is_full};
 use crate::requests::{Pending, PendingMove, RowsFor};
 use crate::work::{BTreeMap, BTreeSet};
 
@@ -155,24 +155,15 @@ impl RedriveHandler<'_> {
         }
         let max = (request.examined_max as usize).clamp(1, SELECTION_ROWS_MAX);
         let is_listing = request.is_listing(operation.as_deref());
-        let found: Vec<(Sequence, Entry)> = match &request.filter.places {
-            Some(places) if is_listing => places
-                .iter()
-                .take(max)
-                .filter_map(|sequence| Some((*sequence, q.entry(*sequence)?)))
-                .collect(),
-            Some(_) | None => q
-                .entries(Excluded(request.after))
-                .take_while(|(sequence, _)| *sequence <= last)
-                .take(max)
-                .collect(),
-        };
+        let is_text_search = operation.as_ref().is_some_and(|it| it.is_text_search);
+        let (found, searched) = candidates(q, &request, (last, max), is_listing, is_text_search);
         let mut page = PendingMove {
             connection,
             queue,
             request,
             operation,
             last,
+            searched,
             places: found.iter().map(|(sequence, _)| *sequence).collect(),
             rows: BTreeMap::new(),
             messages: BTreeMap::new(),
@@ -232,7 +223,10 @@ impl RedriveHandler<'_> {
             }
             places = places.saturating_add(1);
         }
-        page.places.truncate(places);
+        if places < page.places.len() {
+            page.places.truncate(places);
+            page.searched = Sequence::ZERO;
+        }
         if page.fetching.is_empty() {
             return self.move_page(step, id, *page);
         }
@@ -374,6 +368,7 @@ impl RedriveHandler<'_> {
         if self.journal.is_superseded(&plan.operation, page.connection) {
             return step.fail(id, Position::ZERO, ReasonCode::CONNECTION_BROKEN);
         }
+        let last_place = page.places.last().copied();
         for sequence in std::mem::take(&mut page.places) {
             if answer.moved >= u64::from(page.request.moved_max.max(1)) {
                 break;
@@ -470,10 +465,16 @@ impl RedriveHandler<'_> {
                 break;
             }
             plan.operation.count(result);
+            if page.request.filter.places.is_some() && page.request.to != MoveTo::Here {
+                answer.results.push((sequence, result));
+            }
             match result {
                 Ok(()) => answer.moved = answer.moved.saturating_add(1),
                 Err(reason) => answer.refused.push((message_id, reason)),
             }
+        }
+        if last_place.is_none_or(|it| it == answer.next) {
+            answer.next = answer.next.max(page.searched);
         }
         answer.end = self.queues.get(page.queue).is_none_or(|q| {
             let mut behind = q.entries(Excluded(answer.next.max(page.request.after)));
@@ -507,8 +508,8 @@ impl RedriveHandler<'_> {
             }
         }
         let mut position = move_handler!(self).carry_out(step, plan);
-        if request.to != MoveTo::Here {
-            // The last position of a preview or a checkpoint must exclude later arrivals, also after a restart.
+        if request.to != MoveTo::Here || self.catalog.puts_allowed() {
+            // A position that was shown, or ends a preview or a checkpoint, must not be that of a later arrival, also after a restart.
             position = position.max(self.journal.reserve_sequences(step));
         }
         if let Some(number) = &mut operation.log_number {
@@ -528,6 +529,42 @@ fn split_header(row: &mut MessageRow, message: Option<&Message>) {
             u32::try_from(message.body.len().saturating_sub(header.len())).unwrap_or(u32::MAX);
         row.header = header;
     }
+}
+
+/// Up to `max` messages that a page examines, and the position up to which its filter can match no others.
+fn candidates(
+    q: &QueueState,
+    request: &Move,
+    (last, max): (Sequence, usize),
+    is_listing: bool,
+    is_text_search: bool,
+) -> (Vec<(Sequence, Entry)>, Sequence) {
+    let filter = &request.filter;
+    let (places, searched) = match &filter.places {
+        Some(places) if is_listing => (places.iter().copied().take(max).collect(), Sequence::ZERO),
+        Some(places) if !is_text_search => {
+            let left = places.range((Excluded(request.after), Unbounded)).copied();
+            let mut left = left.take_while(|it| *it <= last);
+            let page = Vec::from_iter(left.by_ref().take(max));
+            let searched = left.next().and(page.last().copied());
+            (page, searched.unwrap_or(last))
+        }
+        _ if filter.message_id.is_some() || filter.correlation_id.is_some() => {
+            let mut listing = Listing::new(request.from.clone());
+            (listing.after, listing.last, listing.max) = (request.after, last, max);
+            listing.ids.message_id = filter.message_id;
+            listing.ids.correlation_id = filter.correlation_id;
+            let listed = q.list(&listing);
+            (listed.positions, listed.next.unwrap_or(last))
+        }
+        Some(_) | None => {
+            let entries = q.entries(Excluded(request.after));
+            let entries = entries.take_while(|(sequence, _)| *sequence <= last);
+            return (entries.take(max).collect(), Sequence::ZERO);
+        }
+    };
+    let entries = places.into_iter().filter_map(|it| Some((it, q.entry(it)?)));
+    (entries.collect(), searched)
 }
 
 /// A listing changes nothing, so it also shows locked messages, once their puts are committed.

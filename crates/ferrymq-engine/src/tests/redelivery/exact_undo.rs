@@ -49,10 +49,11 @@ fn dump(w: &mut World) -> Dump {
     }
     let mut all = Dump::new();
     for (queue, name, sequence, entry) in entries {
-        let Reply::MessageState(Some(state)) = ask(w, request::MessageState(queue, sequence))
-        else {
+        let states = request::MessageStates(vec![(queue, sequence)]);
+        let Reply::MessageStates(mut states) = ask(w, states) else {
             panic!("{name}/{sequence} has no state");
         };
+        let state = states.remove(0).unwrap();
         let message = match w.rows.messages.get(&(queue, sequence)) {
             Some(row) => message_of(row.clone(), w.rows.bodies[&row.body].clone()),
             None => w.engine.bodies().get(sequence).unwrap().clone(),

@@ -267,14 +267,16 @@ fn a_page_looks_at_more_messages_than_it_moves() {
     let mut w = World::new();
     for n in 0..100 {
         let mut put = put("A", &format!("{n}"));
-        put.descriptor.correlation_id = correlation(u8::from(n % 40 == 39));
+        put.priority = ferrymq_types::Priority::new(if n % 40 == 39 { 9 } else { 0 });
         w.put(put);
     }
     let mut next = Move {
         moved_max: 1,
         ..request("A", MoveTo::Queue(queue_name("FIFO")))
     };
-    next.filter.correlation_id = Some(correlation(1));
+    // An id would be looked up in the index.
+    let selector = ferrymq_selector::Selector::parse("JMSPriority = 9").unwrap();
+    next.filter.selector = Some(selector.into());
     let first = page(&mut w, next.clone());
     assert_eq!((first.examined, first.moved, first.end), (40, 1, false));
     next.after = first.next;
@@ -389,5 +391,33 @@ fn row_30_an_edited_message_takes_the_place_of_the_dead_one() {
         assert_eq!(page(&mut w, back).moved, 1);
         assert_eq!(w.browse_texts("DLQ.A"), ["a 1", "a 2", "a 3"]);
         w.check();
+    }
+}
+
+#[test]
+fn a_move_by_id_or_position_does_the_same_work_at_any_depth() {
+    let work = |depth: usize, by: &str| {
+        let mut w = World::caching(true);
+        w.alter_local("A", |q| q.max_depth = 10_000);
+        for _ in 0..depth {
+            w.put(put("A", "other"));
+        }
+        let mut wanted = put("A", "wanted");
+        wanted.descriptor.correlation_id = correlation(7);
+        w.put(wanted);
+        let found = w.browse("A").pop().unwrap();
+        let mut order = request("A", GONE);
+        match by {
+            "id" => order.filter.message_id = Some(found.message.descriptor.message_id),
+            "correlation" => order.filter.correlation_id = Some(correlation(7)),
+            _ => order.filter.places = Some([found.cursor.sequence].into_iter().collect()),
+        }
+        let moved = page(&mut w, order);
+        assert_eq!((moved.moved, moved.end), (1, true), "{by}");
+        assert_eq!(w.depth("A"), depth as u64, "{by}");
+        moved.examined
+    };
+    for by in ["id", "correlation", "position"] {
+        assert_eq!([work(30, by), work(300, by)], [1, 1], "{by}");
     }
 }

@@ -1,6 +1,6 @@
 //! `ferrymq dlq run`: dead messages by a rules table of IBM MQ's dead-letter queue handler.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -30,6 +30,9 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// Messages of which it remembers how far it is with them, those that left included: one that comes back has the next rule.
 const REMEMBERED_MAX: usize = 100_000;
 
+/// Messages that are handled together. Those with the same action and target take one call.
+const PAGE: usize = 256;
+
 pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Result<(), Failure> {
     let table = read(args).await?;
     // Only -m overrides INPUTQM: a context or an environment variable is just a default.
@@ -49,7 +52,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
         known: BTreeMap::new(),
         handled: 0,
         dry_run: args.dry_run,
-        last: MoveMessagesResponse::default(),
+        reserved: HashMap::new(),
     };
     let mut worked = Instant::now();
     loop {
@@ -113,8 +116,21 @@ struct Handler {
     known: BTreeMap<Identity, Attempts>,
     handled: u64,
     dry_run: bool,
-    /// The answer to the last move.
-    last: MoveMessagesResponse,
+    /// The places on target queues that a dry run has used up.
+    reserved: HashMap<u64, u64>,
+}
+
+/// What a rule does with a message next.
+struct Attempt {
+    dead: Dead,
+    /// The rule, and how often it was tried before.
+    number: usize,
+    tried: u32,
+    action: &'static str,
+    /// `None` once it was tried, or if the message does not say where.
+    to: Option<To>,
+    /// The id of the operation, or why the message stays.
+    result: Result<String, ReasonCode>,
 }
 
 /// Recognises a message that comes back. Copies of a publication and reports can share a message id.
@@ -254,6 +270,8 @@ impl Handler {
         let mut found = self.connected.admin().stream(request).await?;
         let mut pass = Pass::default();
         let mut copies: BTreeMap<Identity, u32> = BTreeMap::new();
+        // One time for the whole pass, or a later message could become due and overtake one that was not yet.
+        let (mut page, now) = (Vec::new(), Instant::now());
         while let Some(answer) = found.next().await? {
             let Some(found) = answer.found else { continue };
             let Some(mut dead) = Dead::new(Message::stored(found)) else {
@@ -261,44 +279,76 @@ impl Handler {
             };
             let seen = copies.entry(dead.identity.clone()).or_default();
             dead.identity.copy = std::mem::replace(seen, seen.saturating_add(1));
-            self.handle(invocation, table, &dead, &mut pass).await?;
+            page.extend(self.next_attempt(table, dead, now, &mut pass));
+            if page.len() == PAGE {
+                let page = std::mem::take(&mut page);
+                self.handle(invocation, table, page, &mut pass).await?;
+            }
         }
+        self.handle(invocation, table, page, &mut pass).await?;
         Ok(pass)
     }
 
-    /// Does with a message what the next rule for it says, once.
+    /// What the next rule for a message says, if that is due.
+    fn next_attempt(
+        &self,
+        table: &HandlerTable,
+        mut dead: Dead,
+        now: Instant,
+        pass: &mut Pass,
+    ) -> Option<Attempt> {
+        let known = self.known.get(&dead.identity).copied().unwrap_or_default();
+        let (number, rule) = table.rule_for(&dead.subject(), known.rule)?;
+        let (action, to) = self.order(&rule.action, &dead)?;
+        // New messages wake the handler, but must not use up the attempts of others.
+        if let Some(due) = known.due.filter(|due| *due > now) {
+            pass.try_again_at(due);
+            return None;
+        }
+        (dead.message.data, dead.message.body) = (Bytes::new(), Bytes::new());
+        Some(Attempt {
+            dead,
+            number,
+            tried: if number == known.rule { known.tried } else { 0 },
+            action,
+            to,
+            result: Err(ReasonCode::UNKNOWN_OBJECT_NAME),
+        })
+    }
+
+    /// Makes the attempts, and reports them in their order. A failed call ends the command after those that were made are reported.
     async fn handle(
         &mut self,
         invocation: &mut Invocation,
         table: &HandlerTable,
-        dead: &Dead,
+        mut page: Vec<Attempt>,
         pass: &mut Pass,
     ) -> Result<(), Failure> {
-        let Attempts {
-            rule: from,
-            mut tried,
-            due,
-        } = self.known.get(&dead.identity).copied().unwrap_or_default();
-        let Some((number, rule)) = table.rule_for(&dead.subject(), from) else {
-            return Ok(());
-        };
-        if number != from {
-            tried = 0;
+        let mut acted = Ok(());
+        while acted.is_ok()
+            && let Some(to) = page.iter().find_map(|it| it.to.clone())
+        {
+            let alike = Vec::from_iter(page.iter_mut().filter(|it| it.to.as_ref() == Some(&to)));
+            acted = self.act(alike, to).await;
         }
-        let Some((action, to)) = self.order(&rule.action, dead) else {
-            return Ok(());
-        };
-        // New messages wake the handler, but must not use up the attempts of others.
-        if let Some(due) = due.filter(|due| *due > Instant::now()) {
-            pass.try_again_at(due);
-            return Ok(());
+        for attempt in page.iter().filter(|it| it.to.is_none()) {
+            self.report(invocation, table, attempt, pass)?;
         }
-        let refused = match to {
-            Some(to) => self.act(dead, to).await?,
-            // The message does not say where.
-            None => Some(ReasonCode::UNKNOWN_OBJECT_NAME),
-        };
-        tried = tried.saturating_add(1);
+        invocation.output.flush()?;
+        acted
+    }
+
+    /// Remembers and prints the result of an attempt.
+    fn report(
+        &mut self,
+        invocation: &mut Invocation,
+        table: &HandlerTable,
+        attempt: &Attempt,
+        pass: &mut Pass,
+    ) -> Result<(), Failure> {
+        let (dead, number, action) = (&attempt.dead, attempt.number, attempt.action);
+        let (rule, refused) = (&table.rules[number], attempt.result.as_ref().err().copied());
+        let tried = attempt.tried.saturating_add(1);
         let due = Instant::now()
             + if self.dry_run {
                 Duration::ZERO
@@ -336,7 +386,7 @@ impl Handler {
         invocation.done = Some(format!("{} handled", plural(self.handled, "message")));
         let (id, line, output) = (dead.identity.id, rule.line, &mut invocation.output);
         if !output.is_text() {
-            output.record(&document! {
+            return output.record(&document! {
                 message_id: id.to_string(),
                 origin_queue: &dead.death.queue,
                 origin_qmgr: &dead.death.queue_manager,
@@ -348,9 +398,8 @@ impl Handler {
                 done: refused.is_none(),
                 refused: refused.map_or(0, ReasonCode::get),
                 dry_run: self.dry_run,
-                operation: given(&self.last.operation).filter(|_| refused.is_none()),
-            })?;
-            return output.flush();
+                operation: attempt.result.as_deref().ok().and_then(given),
+            });
         }
         let said = match refused {
             None if self.dry_run => format!("would {action}"),
@@ -363,8 +412,7 @@ impl Handler {
         );
         let queue = origin_text(&dead.death.queue, topic.as_deref(), subscription.as_deref());
         let queue = queue.replace(char::is_control, "?");
-        output.line(&format!("{id}\t{queue}\tline {line}\t{said}"))?;
-        output.flush()
+        output.line(&format!("{id}\t{queue}\tline {line}\t{said}"))
     }
 
     /// What an action means for a message: `None`, it stays; its way is `None` if the message does not say where.
@@ -399,35 +447,41 @@ impl Handler {
         })
     }
 
-    /// Moves a message; says why not if it stays.
-    async fn act(&mut self, dead: &Dead, to: To) -> Result<Option<ReasonCode>, Failure> {
+    /// Moves messages to one target, and gives each attempt its result.
+    async fn act(&mut self, attempts: Vec<&mut Attempt>, to: To) -> Result<(), Failure> {
         let request = MoveMessagesRequest {
             queue_manager: self.connected.queue_manager(),
             queue: self.queue.clone(),
             to: Some(to),
             filter: Some(MoveFilter {
-                message_id: Some(Bytes::copy_from_slice(dead.identity.id.as_bytes())),
-                positions: vec![dead.message.position],
+                positions: attempts.iter().map(|it| it.dead.message.position).collect(),
                 ..MoveFilter::default()
             }),
-            limit: Some(1),
+            limit: None,
             rate: None,
             dry_run: self.dry_run,
-            reserved: self.last.reserved.clone(),
+            reserved: self.reserved.clone(),
             all_queues: false,
             expiry: MoveExpiry::Remaining.into(),
             keep_cycles: true,
         };
         let mut answers = self.connected.admin().stream(request).await?;
-        let mut refused = Some(ReasonCode::NO_MSG_AVAILABLE);
+        let mut last = MoveMessagesResponse::default();
         while let Some(answer) = answers.next().await? {
-            let why = answer.refusals.first();
-            refused = match answer.moved {
-                0 => why.map(|r| ReasonCode::new(r.reason)).or(refused),
-                _ => None,
-            };
-            self.last = answer;
+            last = answer;
         }
-        Ok(refused)
+        // An answer that a failover has lost is known only by its count.
+        let all_moved = last.moved == attempts.len() as u64;
+        for attempt in attempts {
+            attempt.to = None;
+            attempt.result = match last.results.get(&attempt.dead.message.position) {
+                Some(0) => Ok(last.operation.clone()),
+                Some(reason) => Err(ReasonCode::new(*reason)),
+                None if all_moved => Ok(last.operation.clone()),
+                None => Err(ReasonCode::NO_MSG_AVAILABLE),
+            };
+        }
+        self.reserved = last.reserved;
+        Ok(())
     }
 }

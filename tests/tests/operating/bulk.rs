@@ -1,0 +1,55 @@
+//! Commands that handle many messages, a page at a time.
+
+use super::new_installation::run;
+
+const HELPERS: &str = r#"
+    depth() { [ "$(ferrymq queue show $1 -o json | jq .curdepth)" = $2 ]; }
+    ferrymq init c --port $port; small; serve 1; ready 1; . c/admin.env
+"#;
+
+#[test]
+fn a_rules_table_makes_one_call_for_a_page_and_names_each_refusal() {
+    run(&[HELPERS, r#"
+        mqsc 'DEFINE QLOCAL(Q)' -e "DEFINE REDELIVERY('Q') MAXFAIL(1)" -e 'DEFINE QLOCAL(SMALL) MAXDEPTH(250)'
+        seq 300 | ferrymq put Q --lines; ferrymq get Q --count 300 --rollback >/dev/null 2>&1; depth DLQ.Q 300
+
+        ferrymq dlq export DLQ.Q >all
+        printf 'WAIT(NO) RETRYINT(1)\nACTION(FWD) FWDQ(SMALL) HEADER(NO) RETRY(2)\nACTION(RETRY)\n' >rules
+        ferrymq dlq run -f rules DLQ.Q -o ndjson >done
+        [ $(jq -s 'map(select(.refused == 2053)) | length' done) = 100 ]
+        [ $(jq -s 'map(select(.done).operation) | unique | length' done) = 2 ]
+        diff <(ferrymq get SMALL --count all --lines) <(seq 250)
+        diff <(ferrymq get Q --count all --lines) <(seq 251 300)
+
+        # The whole file is checked first, also from a pipe.
+        { cat all; echo broken; } | refused ferrymq dlq import - | grep 'line 301.*Nothing was imported'
+        depth DLQ.Q 0
+        head -100 all | iconv -t UTF-16 | ferrymq dlq import - | grep 'Imported 100 messages (0 already'
+        ferrymq dlq import all | grep 'Imported 200 messages (100 already'
+        diff <(ferrymq browse DLQ.Q --limit 1000 --lines) <(seq 300)
+    "#].concat());
+}
+
+#[test]
+fn gets_that_are_sent_together_keep_the_order_and_the_count() {
+    run(&[
+        HELPERS,
+        r#"
+        mqsc 'DEFINE QLOCAL(Q)'
+        for from in 1 201 401; do
+            seq $from $((from + 199)) | ferrymq put Q --lines
+            seq 600 | ferrymq put Q --lines --expiry 100ms
+        done
+        stop 1; serve 1; ready 1
+        diff <(ferrymq get Q --count 299 --lines) <(seq 299)
+        diff <(ferrymq get Q --count all --lines) <(seq 300 600)
+
+        # A long message is not got together with others, and not overtaken by them.
+        { seq 5; seq -s, 20000; seq 5; } >mixed
+        ferrymq put Q --lines <mixed
+        stop 1; serve 1; ready 1
+        ferrymq get Q --count all --lines | diff - mixed
+    "#,
+    ]
+    .concat());
+}
