@@ -256,6 +256,12 @@ impl Engine {
         self.journal.position()
     }
 
+    /// A number that each new message raises, also a copy or a report.
+    #[must_use]
+    pub const fn last_sequence(&self) -> u64 {
+        self.journal.last_sequence()
+    }
+
     /// The run of the queue manager.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {

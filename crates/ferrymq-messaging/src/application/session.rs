@@ -11,12 +11,13 @@ mod units;
 mod uploads;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use ferrymq_engine::{Failure, Reply, RequestId};
 use ferrymq_mqsc::ConnectionStatus;
 use ferrymq_runtime::answers::{Answers, Basis, CallTag, CallUnit, Kind};
+use ferrymq_runtime::engine_thread::fan_out::FanOut;
 use ferrymq_runtime::engine_thread::handle::{AnswerTo, Asking, Permit, stopping};
 use ferrymq_runtime::memory::put_bytes;
 use ferrymq_runtime::movable::Mobility;
@@ -73,6 +74,8 @@ struct Session {
     calls: Mutex<Calls>,
     parks_puts: bool,
     parked: Parked,
+    /// Set once it opens or names a topic.
+    fan_out: OnceLock<Arc<FanOut>>,
     /// No more calls will come.
     read_to_end: AtomicBool,
     /// The application ended its calls in good order.
@@ -113,21 +116,25 @@ const fn weight(kind: Kind) -> u32 {
 struct Slice {
     calls: usize,
     weights: u32,
+    puts: usize,
     put_bytes: u64,
 }
 
 impl Slice {
-    fn first_of(calls: &VecDeque<Asked>) -> Option<Self> {
+    fn first_of(calls: &VecDeque<Asked>, session: &Session) -> Option<Self> {
+        let puts_max = session.fan_out.get().map_or(usize::MAX, |it| it.puts_max());
         let mut slice = Self::default();
         for call in calls.iter().take(HANDED_OVER_MAX) {
             let bytes = put_bytes(&call.request);
             let longer = Self {
                 calls: slice.calls + 1,
                 weights: slice.weights + weight(call.tag.kind),
+                puts: slice.puts + usize::from(bytes > 0),
                 put_bytes: slice.put_bytes + bytes,
             };
             let is_further_put = bytes > 0 && slice.put_bytes > 0;
             if longer.weights as usize > CALLS_MAX
+                || longer.puts > puts_max
                 || (is_further_put && longer.put_bytes > HANDED_OVER_BYTES_MAX)
             {
                 break;
@@ -172,6 +179,7 @@ impl Caller {
             }),
             parks_puts: options.parks_puts,
             parked: Parked::default(),
+            fan_out: OnceLock::new(),
             read_to_end: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             gone: CancellationToken::new(),
@@ -367,7 +375,7 @@ impl Session {
         credits: &mut Vec<(u64, u32, u32)>,
     ) -> Result<(), Failure> {
         let mut left = VecDeque::from(std::mem::take(asked));
-        while let Some(slice) = Slice::first_of(&left) {
+        while let Some(slice) = Slice::first_of(&left, self) {
             let permit = if self.parks_puts && !self.parked.is_empty() {
                 None
             } else if self.parks_puts && slice.put_bytes > 0 {
@@ -391,13 +399,18 @@ impl Session {
 
     /// Waits until there is room for the answers and the puts. Cancel-safe.
     async fn permit(&self, slice: Slice) -> Result<Permit, Failure> {
+        let turn = match self.fan_out.get().filter(|_| slice.puts > 0) {
+            Some(fan_out) => Some(fan_out.turn(slice.puts).await),
+            None => None,
+        };
         let answers = self.permits.acquire_many(slice.weights).await;
         let answers = answers.map_err(|_| stopping())?;
         let (connection, count) = (
             &self.caller.connection,
             u32::try_from(slice.calls).unwrap_or(u32::MAX),
         );
-        let permit = connection.ready_for(count, slice.put_bytes).await?;
+        let mut permit = connection.ready_for(count, slice.put_bytes).await?;
+        permit.turn = turn;
         answers.forget();
         Ok(permit)
     }

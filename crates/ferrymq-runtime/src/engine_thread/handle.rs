@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::adoption::NewDefinitions;
 use super::dynamic_names::DynamicNames;
+use super::fan_out::Turn;
 use super::reads::MessageReader;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
@@ -76,6 +77,8 @@ pub struct Permit {
     pub(super) producer: Producer,
     /// `None` unless the requests put.
     pub(super) reservation: Option<Reservation>,
+    /// Set by a session that publishes.
+    pub turn: Option<Turn>,
 }
 
 /// A request on its way.
@@ -594,6 +597,7 @@ impl Connection {
             _requests: permits.await.map_err(|_| stopping())?,
             producer: self.producer,
             reservation,
+            turn: None,
         })
     }
 

@@ -123,7 +123,7 @@ impl Session {
     pub(super) async fn park(self: &Arc<Self>, calls: VecDeque<Asked>) -> Result<(), Failure> {
         // These go first: a parked commit must follow the settlements of its unit of work.
         let (mut passing, waiting) = self.parked.divide(calls);
-        while let Some(slice) = Slice::first_of(&passing) {
+        while let Some(slice) = Slice::first_of(&passing, self) {
             let permit = self.permit(slice).await?;
             self.send(passing.drain(..slice.calls), permit)?;
         }
@@ -180,7 +180,7 @@ impl Session {
     }
 
     async fn send_parked(&self) -> Result<(), Failure> {
-        let mut next = Slice::first_of(&self.parked.backlog.lock().calls);
+        let mut next = Slice::first_of(&self.parked.backlog.lock().calls, self);
         while let Some(slice) = next {
             let permit = self.permit(slice).await?;
             let mut parked = self.parked.backlog.lock();
@@ -190,7 +190,7 @@ impl Session {
                 let end = request::BackOut { id, cause: None };
                 self.ask_silently(&mut self.calls(), 0, end)?;
             }
-            next = Slice::first_of(&parked.calls);
+            next = Slice::first_of(&parked.calls, self);
             self.parked.sent.notify_one();
         }
         self.calls().under_way -= 1;

@@ -1,6 +1,8 @@
 //! Calls as requests to the engine.
 
-use ferrymq_engine::{BranchId, Failure, HandleId, Reply, Request, request};
+use std::sync::Arc;
+
+use ferrymq_engine::{BranchId, Failure, HandleId, Object, Reply, Request, request};
 use ferrymq_objects::{Action, Attributes};
 use ferrymq_runtime::answers::{Basis, CallTag, CallUnit, Kind};
 use ferrymq_runtime::engine_thread::handle::unexpected;
@@ -35,6 +37,15 @@ impl Session {
             Call::BrowsePage(_, messages) => Some(*messages),
             _ => None,
         };
+        let may_publish = match &call {
+            Call::OpenTopic(..) => true,
+            Call::Open(open) => caller.definitions().topic_alias(&open.name.queue).is_some(),
+            Call::Put(call) => matches!(call.put.object, Object::Topic(_)),
+            _ => false,
+        };
+        if may_publish {
+            self.fan_out.get_or_init(Arc::default);
+        }
         let (kind, request) = match call {
             Call::Open(call) => {
                 let (request, makes_queue) = caller.open(call)?;
