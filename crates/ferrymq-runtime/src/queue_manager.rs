@@ -136,13 +136,11 @@ impl Recovery {
         )
         .map_err(store_error)?;
         self.builder.limits(limits(config, journal.usage().limit));
-        let summaries =
-            SummaryOptions::new(EngineBuilder::can_abridge, EngineBuilder::ABRIDGING_RULE);
         let (store, opened) = QueueManagerStore::open_summarised(
             journal,
             |recovered| RocksRows::open(&path.join("rows"), recovered, rocks_options(config)),
             store_options(storage),
-            Some(summaries),
+            Some(summary_options()),
             self,
         )
         .map_err(store_error)?;
@@ -166,14 +164,11 @@ impl Recovery {
     ) -> Result<(Backing, Epoch, Position), StoreError> {
         let (store, epoch) = (group.store(), group.epoch());
         self.builder.limits(limits(config, store.pressure(0).limit));
-        let position = store
-            .reader()
-            .dump(&mut |row| self.row(row))
-            .inspect_err(|error| {
-                if matches!(error, StoreError::Corrupt { .. }) {
-                    store.report_damage(error.to_string());
-                }
-            })?;
+        let position = store.reader().recover(self).inspect_err(|error| {
+            if matches!(error, StoreError::Corrupt { .. }) {
+                store.report_damage(error.to_string());
+            }
+        })?;
         if position != group.committed {
             let cause = "another replica has taken over".to_owned();
             return Err(StoreError::Failed { cause });
@@ -355,6 +350,11 @@ pub fn replica_options(config: &NodeConfig) -> ReplicaOptions {
         rocks_options(config),
         store_options(&config.storage),
     )
+    .with_summaries(summary_options().for_replica())
+}
+
+fn summary_options() -> SummaryOptions {
+    SummaryOptions::new(EngineBuilder::can_abridge, EngineBuilder::ABRIDGING_RULE)
 }
 
 fn rocks_options(config: &NodeConfig) -> RocksOptions {

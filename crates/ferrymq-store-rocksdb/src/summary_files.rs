@@ -19,11 +19,6 @@ const SUFFIX: &str = ".summary";
 const FREE_BYTES_MIN: u128 = 512 * 1024 * 1024;
 
 impl RocksRows {
-    /// Removes the files of all summaries.
-    pub fn remove_summaries(&self) {
-        self.retain(&BTreeSet::new());
-    }
-
     /// The stored list, if the files of the messages pass their checksums. No compaction may run meanwhile.
     pub(crate) fn verified_summary_list(&self) -> Option<Bytes> {
         let list = self.database.get(STATE_FAMILY, LIST_KEY).ok()??;

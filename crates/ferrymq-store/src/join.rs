@@ -525,7 +525,9 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
             &mut Vec::new(),
             &mut WholeRows(&mut |_| Ok(())),
         )?;
-        *self.shared.summaries.lock().map_err(poisoned)? = None;
+        if let Some(summaries) = &mut *self.shared.summaries.lock().map_err(poisoned)? {
+            summaries.clear();
+        }
         layers.below = self.row_ceilings.clone();
         *self.shared.layers.write().map_err(poisoned)? = layers;
         self.checkpoint = state.position;

@@ -38,7 +38,7 @@ pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions, body_byte
 pub use log::{Appended, Guard, LogRead, LogSync, LogUsage, Place, Record, RecordLog, Recovered};
 pub use overlay::CheckpointBacklog;
 pub use reader::Reader;
-pub use recovery::{RecoveredRow, RowVisitor, compare_with_guard};
+pub use recovery::{IgnoreRows, RecoveredRow, RowVisitor, compare_with_guard};
 pub use rows::{
     BodyRows, RowBatch, RowCounts, RowKey, RowRange, RowState, RowStore, RowView, Table, VisitRow,
 };

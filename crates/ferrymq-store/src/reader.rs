@@ -12,7 +12,7 @@ use crate::{
     body::{format_error, table_file},
     body_index::BodyIndex,
     overlay::{BodyPlace, Ceilings, Found, Layers, TableOverlay},
-    recovery::{Visit, WholeRows},
+    recovery::{RowVisitor, Visit, WholeRows},
     summaries::Summaries,
 };
 
@@ -290,6 +290,15 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
         &self,
         visit: &mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
     ) -> Result<Position, StoreError> {
+        self.recover(&mut WholeRows(visit))
+    }
+
+    /// As [`Self::dump`], but it reads summaries in place of the rows that they cover, unless a checkpoint or a sweep is running.
+    ///
+    /// # Errors
+    /// As [`Self::dump`].
+    pub fn recover(&self, visit: &mut dyn RowVisitor) -> Result<Position, StoreError> {
+        let mut summaries = self.shared.summaries.try_lock().ok();
         // The view is taken while no checkpoint can begin or end: what one writes in the meantime is covered by the overlay.
         let mut lock = Some(self.shared.layers.read().map_err(poisoned)?);
         let mut position = Position::ZERO;
@@ -299,15 +308,19 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
                 position = layers.position;
                 above = Table::ALL.map(|t| layers.merged(t));
             }
+            let changes = &above[Table::Messages.index()];
+            let spans = summaries
+                .take()
+                .and_then(|it| Some(it.as_ref()?.unchanged_by(changes)));
             Visit {
                 rows: &self.shared.rows,
                 view,
                 above: above.each_ref(),
-                visit: &mut WholeRows(&mut *visit),
+                visit: &mut *visit,
                 counts: RowCounts::default(),
                 ceilings: Ceilings::default(),
             }
-            .all(&mut Vec::new())
+            .all(&mut spans.unwrap_or_default())
         })?;
         Ok(position)
     }

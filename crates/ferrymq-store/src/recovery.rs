@@ -87,6 +87,22 @@ pub trait RowVisitor {
     );
 }
 
+/// For a store that is opened without an engine.
+#[derive(Debug)]
+pub struct IgnoreRows;
+
+impl RowVisitor for IgnoreRows {
+    fn row(&mut self, _: RecoveredRow) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn needs_whole_rows(&self, _: ObjectId) -> bool {
+        false
+    }
+
+    fn abridged(&mut self, _: ObjectId, _: Sequence, _: &mut MessageRow, _: DeliveryCount) {}
+}
+
 pub(crate) struct WholeRows<'a>(
     pub(crate) &'a mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
 );

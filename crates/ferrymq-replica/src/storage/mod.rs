@@ -33,7 +33,8 @@ use tracing::{debug, error, info};
 use ferrymq_journal::{JournalOptions, JournalRead};
 use ferrymq_raft::voter::Voter;
 use ferrymq_store::{
-    LogUsage, Pressure, QueueManagerStore, Reader, Recovered, StoreError, StoreOptions,
+    IgnoreRows, LogUsage, Pressure, QueueManagerStore, Reader, Recovered, StoreError, StoreOptions,
+    SummaryOptions,
 };
 use ferrymq_store_rocksdb::{RocksOptions, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName};
@@ -61,11 +62,12 @@ const UNWRITTEN_BYTES_MAX: u64 = 16 * 1024 * 1024;
 pub type ReplicaReader = Reader<JournalRead<OsDisk>, RocksRows>;
 
 /// Settings of a replica's store.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct ReplicaOptions {
     journal: JournalOptions,
     rocks: RocksOptions,
     store: StoreOptions,
+    summaries: Option<SummaryOptions>,
 }
 
 impl ReplicaOptions {
@@ -76,7 +78,15 @@ impl ReplicaOptions {
             journal,
             rocks,
             store,
+            summaries: None,
         }
+    }
+
+    /// Keeps summaries of deep queues, from which a takeover is faster.
+    #[must_use]
+    pub const fn with_summaries(mut self, summaries: SummaryOptions) -> Self {
+        self.summaries = Some(summaries);
+        self
     }
 }
 
@@ -130,9 +140,7 @@ impl ReplicaStore {
         let journal = directory.join(directory::JOURNAL);
         let disk = OsDisk::existing(&journal);
         let open_rows = |recovered: &Recovered| {
-            // A former single copy may have summaries, which a replica does not use.
             RocksRows::open(&directory.join(directory::ROWS), recovered, options.rocks)
-                .inspect(RocksRows::remove_summaries)
         };
         match inspect(directory)? {
             StoreKind::Empty => directory::create(directory, options.journal)?,
@@ -147,11 +155,12 @@ impl ReplicaStore {
         let durable = log.state_file().state().clone();
         directory::finish_install(directory, durable.installs)?;
         let snapshots = Snapshots::open(directory)?;
-        let (store, _) = QueueManagerStore::open(
+        let (store, _) = QueueManagerStore::open_summarised(
             AppliedLog::open(log.clone())?,
             open_rows,
             options.store,
-            &mut |_| Ok(()),
+            options.summaries,
+            &mut IgnoreRows,
         )?;
 
         let ((writes, write_queue), (requests, request_queue)) = (mpsc::channel(), mpsc::channel());

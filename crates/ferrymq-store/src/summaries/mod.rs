@@ -69,6 +69,13 @@ impl SummaryOptions {
         }
     }
 
+    /// For a replica, whose applications wait while it takes over: summarises a store of half the size.
+    #[must_use]
+    pub const fn for_replica(mut self) -> Self {
+        self.messages_min /= 2;
+        self
+    }
+
     /// For tests: summarises even the smallest store, in spans of this many rows.
     #[must_use]
     pub fn tiny(self, span_rows: u8) -> Self {
@@ -123,10 +130,21 @@ impl Summaries {
     /// Drops the spans in which rows change.
     pub(crate) fn invalidate(&mut self, changes: &TableOverlay) {
         self.budget = None;
-        self.spans.retain(|span| {
+        self.spans = self.unchanged_by(changes);
+    }
+
+    /// The spans in which no row changes.
+    pub(crate) fn unchanged_by(&self, changes: &TableOverlay) -> Vec<Span> {
+        let is_unchanged = |span: &Span| {
             let next = changes.range(span.start()..).next();
             next.is_none_or(|(key, _)| *key >= span.end())
-        });
+        };
+        self.spans.iter().copied().filter(is_unchanged).collect()
+    }
+
+    /// Drops all spans, because the rows were replaced.
+    pub(crate) fn clear(&mut self) {
+        (self.spans, self.budget, self.cursor, self.skipped) = (Vec::new(), None, None, 0);
     }
 
     /// Follows a complete checkpoint. If enough of its `messages` lack a span, a sweep may read somewhat more rows than it has put.

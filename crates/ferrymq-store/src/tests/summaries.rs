@@ -149,6 +149,14 @@ impl Rig {
         }
     }
 
+    /// As [`Self::restart`], while the store stays open.
+    fn take_over(&self) -> (usize, usize) {
+        let mut seen = Seen::default();
+        self.store.reader().recover(&mut seen).unwrap();
+        assert_eq!(seen.rows, self.model.rows());
+        (seen.rows.len() - seen.abridged, seen.abridged)
+    }
+
     /// Returns the number of rows that were read whole, and of the others.
     fn restart(&mut self, rule: Option<u32>) -> (usize, usize) {
         self.disk.crash(self.random.number());
@@ -162,7 +170,7 @@ impl Rig {
 #[test]
 fn random_changes_crashes_and_older_releases_agree_with_the_model() {
     let mut abridged = 0;
-    for seed in 0..40 {
+    for seed in 0..50 {
         let mut rig = Rig::new(seed);
         for step in 1..500 {
             let (queue, old) = (1 + rig.random.below(KEYED), rig.random.below(step));
@@ -185,6 +193,7 @@ fn random_changes_crashes_and_older_releases_agree_with_the_model() {
                     abridged += rig.restart(Some(1)).1;
                 }
                 37 => rig.disk.damage_summary(old),
+                38 => abridged += rig.take_over().1,
                 _ => abridged += rig.restart((old % 8 > 0).then_some(1)).1,
             }
         }
@@ -203,6 +212,20 @@ fn a_restart_reads_only_the_rows_of_changed_spans() {
     rig.disk.damage_summary(1);
     assert_eq!(rig.restart(Some(1)), (4, 396));
     assert_eq!(rig.restart(Some(2)), (400, 0));
+}
+
+#[test]
+fn a_takeover_reads_only_the_rows_of_changed_spans() {
+    let mut rig = Rig::deep();
+    assert_eq!(rig.take_over(), (0, 400));
+    rig.put(1, 200, 0);
+    assert_eq!(rig.take_over(), (4, 396));
+    rig.checkpoint();
+    rig.store.reload().unwrap();
+    assert_eq!(rig.take_over(), (400, 0));
+    rig.put(2, 1, 0);
+    rig.checkpoint();
+    assert!(rig.take_over().1 > 0, "sweeps go on after a snapshot");
 }
 
 #[test]

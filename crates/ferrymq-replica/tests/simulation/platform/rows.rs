@@ -28,9 +28,6 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// It keeps none.
-    pub fn remove_summaries(&self) {}
-
     pub fn open(path: &Path, recovered: &Recovered, _: RocksOptions) -> Result<Self, StoreError> {
         let rows = Self::at(path)?;
         compare_with_guard(FILE, &rows.state()?, recovered)?;
