@@ -1,4 +1,4 @@
-//! The part `jms`: one JVM with the stock Qpid JMS client loads each broker in turn.
+//! The parts with a stock AMQP 1.0 client, Qpid JMS or go-amqp. One process of it loads each broker in turn.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{ChildStdin, ChildStdout};
@@ -27,6 +27,8 @@ pub(crate) enum JmsLoad {
     Send { producers: usize },
     /// Pairs of a producer and a consumer, each on its own queue. With 0 messages per commit, they use no transactions.
     Pairs { pairs: usize, per_commit: usize },
+    /// One go-amqp sender fills a queue, with `window` unsettled messages.
+    Pipelined { window: usize, bytes: usize },
 }
 
 /// The running `Benchmark.java`, which describes the lines that it reads and writes.
@@ -37,8 +39,12 @@ struct Program {
 }
 
 impl Program {
-    fn start(site: &Site) -> Result<Self> {
-        let (process, input, output) = Process::piped(&mut site.jms_program()?)?;
+    fn start(site: &Site, part: Part) -> Result<Self> {
+        let mut command = match part {
+            Part::Amqp => site.go_program()?,
+            _ => site.jms_program()?,
+        };
+        let (process, input, output) = Process::piped(&mut command)?;
         Ok(Self {
             process,
             input,
@@ -62,6 +68,7 @@ impl Program {
         let clients = match load {
             JmsLoad::Send { producers } => format!("{producers} false 0"),
             JmsLoad::Pairs { pairs, per_commit } => format!("{pairs} true {per_commit}"),
+            JmsLoad::Pipelined { window, bytes } => format!("{window} {bytes}"),
         };
         let (processes, own) = (server.processes(), self.process.id());
         let (target, milliseconds) = (server.url_and_queue_prefix(), time.as_millis());
@@ -78,13 +85,14 @@ impl Program {
         Ok(after.figures(before, messages.parse()?, seconds.parse()?))
     }
 
-    fn warm_up(&mut self, server: &JmsServer, options: &Options) -> Result<()> {
-        let mut loads = loads(options);
+    fn warm_up(&mut self, server: &JmsServer, options: &Options, part: Part) -> Result<()> {
+        let mut loads = loads(options, part);
         loads.retain(|(workload, _)| workload.includes(server.name));
-        let runs = if server.name == Name::Artemis {
-            JVM_WARM_UP
-        } else {
-            WARM_UP
+        // Pipelined sends reach a JVM's thresholds sooner, and would fill the disk.
+        let runs = match (part, server.name) {
+            (Part::Amqp, _) => WARM_UP / 2,
+            (_, Name::Artemis) => JVM_WARM_UP,
+            _ => WARM_UP,
         };
         let time = options.length * runs / WARM_UP_ROUNDS / u32::try_from(loads.len())?;
         for (_, load) in (0..WARM_UP_ROUNDS).flat_map(|_| &loads) {
@@ -94,34 +102,34 @@ impl Program {
     }
 }
 
-fn loads(options: &Options) -> Vec<(&'static Workload, JmsLoad)> {
+fn loads(options: &Options, part: Part) -> Vec<(&'static Workload, JmsLoad)> {
     let with_load = |workload: &'static Workload| match workload.clients {
         Clients::Jms(load) => Some((workload, load)),
         Clients::Native(_) => None,
     };
-    let workloads = options.workloads(Part::Jms);
+    let workloads = options.workloads(part);
     workloads.into_iter().filter_map(with_load).collect()
 }
 
-pub(crate) fn rates(site: &Site, options: &Options, results: &mut Results) {
-    println!("{}: starting and warming up", Part::Jms.title());
-    let start_of = |name| Cell::new(Part::Jms, "start", name);
-    let mut program = match Program::start(site) {
+pub(crate) fn rates(site: &Site, options: &Options, part: Part, results: &mut Results) {
+    println!("{}: starting and warming up", part.title());
+    let start_of = |name| Cell::new(part, "start", name);
+    let mut program = match Program::start(site, part) {
         Ok(program) => program,
         Err(error) => return results.record(start_of(Name::FerryMq), Err(error)),
     };
     let mut servers = Vec::new();
     // FerryMQ comes last: its journal would shrink again while the others warm up.
-    for name in options.servers(Part::Jms).into_iter().rev() {
-        let server = JmsServer::start(site, name);
-        match server.and_then(|server| program.warm_up(&server, options).map(|()| server)) {
+    for name in options.servers(part).into_iter().rev() {
+        let server = JmsServer::start(site, part, name);
+        match server.and_then(|server| program.warm_up(&server, options, part).map(|()| server)) {
             Ok(server) => servers.push(server),
             Err(error) => results.record(start_of(name), Err(error)),
         }
     }
-    for (workload, load) in loads(options) {
+    for (workload, load) in loads(options, part) {
         for server in (0..options.runs).flat_map(|_| &servers) {
-            let cell = Cell::new(Part::Jms, workload.key, server.name);
+            let cell = Cell::new(part, workload.key, server.name);
             if workload.includes(server.name) && !results.has_failed(&cell) {
                 results.record(cell, program.turn(server, load, options.length));
             }

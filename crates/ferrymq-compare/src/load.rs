@@ -22,6 +22,7 @@ pub(crate) enum Load {
         producers: usize,
         window: usize,
         way: Way,
+        bytes: usize,
     },
     /// Pairs of a producer and a consumer, each on its own queue, which holds four windows at most.
     PutWithGet {
@@ -58,6 +59,7 @@ impl Load {
             producers,
             window,
             way,
+            bytes: MESSAGE_BYTES,
         }
     }
 
@@ -69,12 +71,15 @@ impl Load {
         }
     }
 
-    /// How many messages it adds to a backlog for each round trip to the server.
+    /// How many KiB it adds to a backlog for each round trip to the server.
     pub(crate) fn backlog_step(self) -> usize {
         match self {
             Self::Put {
-                producers, window, ..
-            } => producers * window,
+                producers,
+                window,
+                bytes,
+                ..
+            } => producers * window * (bytes / MESSAGE_BYTES),
             Self::Commit { puts } => puts,
             Self::PutWithGet { .. } | Self::RequestReply { .. } => 0,
         }
@@ -107,11 +112,14 @@ impl Load {
                 producers,
                 window,
                 way,
+                bytes,
             } => {
                 for number in 0..producers {
                     let mut producer = broker.producer_by(way, &queues[0])?;
-                    let share = (limit.messages + number) / producers;
-                    tasks.push(Box::new(move |run| put(run, &mut *producer, window, share)));
+                    let share = (limit.messages / (bytes / MESSAGE_BYTES) + number) / producers;
+                    tasks.push(Box::new(move |run| {
+                        put(run, &mut *producer, window, share, bytes)
+                    }));
                 }
             }
             Self::PutWithGet { window, bytes, .. } => {
@@ -246,8 +254,9 @@ fn put(
     producer: &mut dyn Producer,
     window: usize,
     messages: usize,
+    bytes: usize,
 ) -> Result<Option<Done>> {
-    let mut bodies = bodies(MESSAGE_BYTES);
+    let mut bodies = bodies(bytes);
     let (mut sent, mut confirmed) = (0, 0);
     loop {
         if run.continues(sent) {

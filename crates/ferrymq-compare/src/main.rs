@@ -74,7 +74,7 @@ fn compare(arguments: &Arguments) -> Result<()> {
     let parts = options.parts();
     let names = parts.iter().flat_map(|part| options.servers(*part));
     site.install(&names.collect())?;
-    if parts.contains(&Part::Jms) {
+    if parts.contains(&Part::Jms) || parts.contains(&Part::Recommended) {
         site.install_jms_client()?;
     }
 

@@ -28,7 +28,9 @@ pub(crate) fn part(site: &Site, options: &Options, part: Part, results: &mut Res
     let depths = match part {
         Part::Deep => options.depths.clone(),
         Part::Purge => vec![options.purged],
-        Part::Jms => return jms::rates(site, options, results),
+        Part::Recommended | Part::Jms | Part::Amqp => {
+            return jms::rates(site, options, part, results);
+        }
         Part::Single | Part::Replicas | Part::Channel => {
             return rates(site, options, part, results);
         }

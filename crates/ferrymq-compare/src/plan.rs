@@ -16,23 +16,27 @@ use crate::load::Load;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Part {
+    Recommended,
     Single,
     Replicas,
     Channel,
     Deep,
     Purge,
     Jms,
+    Amqp,
 }
 
 impl Part {
     pub(crate) fn title(self) -> &'static str {
         match self {
+            Self::Recommended => "JMS with three replicas",
             Self::Single => "Single copy",
             Self::Replicas => "Three replicas",
             Self::Channel => "Between two nodes",
             Self::Deep => "Deep queues",
             Self::Purge => "After a purge",
             Self::Jms => "JMS",
+            Self::Amqp => "Pipelined AMQP 1.0",
         }
     }
 
@@ -43,6 +47,8 @@ impl Part {
             Self::Replicas => REPLICAS,
             Self::Channel => CHANNEL,
             Self::Jms => JMS,
+            Self::Recommended => RECOMMENDED,
+            Self::Amqp => AMQP,
             Self::Deep | Self::Purge => &[],
         };
         workloads.iter()
@@ -150,6 +156,17 @@ const SINGLE: &[Workload] = &[
         title: "Request/reply, 16 clients",
         clients: Clients::Native(Load::RequestReply { clients: 16 }),
         others: WITH_ACTIVEMQ,
+    },
+    Workload {
+        key: "put-1m",
+        title: "Put, 1 MiB, window 8",
+        clients: Clients::Native(Load::Put {
+            producers: 1,
+            window: 8,
+            way: Way::Direct,
+            bytes: 1 << 20,
+        }),
+        others: &[Name::RabbitMq, Name::Redis, Name::Nats, Name::Floor],
     },
     Workload {
         key: PUT_WITH_GET,
@@ -271,6 +288,43 @@ const JMS: &[Workload] = &[
     },
 ];
 
+const RECOMMENDED: &[Workload] = &{
+    const fn against_rabbitmq(workload: &Workload) -> Workload {
+        let others = &[Name::RabbitMq];
+        Workload {
+            others,
+            ..*workload
+        }
+    }
+    [
+        against_rabbitmq(&JMS[0]),
+        against_rabbitmq(&JMS[1]),
+        against_rabbitmq(&JMS[2]),
+        against_rabbitmq(&JMS[3]),
+    ]
+};
+
+const AMQP: &[Workload] = &[
+    Workload {
+        key: "amqp-1k",
+        title: "Send, 1 KiB, window 200",
+        clients: Clients::Jms(JmsLoad::Pipelined {
+            window: 200,
+            bytes: 1024,
+        }),
+        others: &[Name::Artemis],
+    },
+    Workload {
+        key: "amqp-64k",
+        title: "Send, 64 KiB, window 32",
+        clients: Clients::Jms(JmsLoad::Pipelined {
+            window: 32,
+            bytes: 64 * 1024,
+        }),
+        others: &[Name::Artemis],
+    },
+];
+
 /// What to measure.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
@@ -324,7 +378,7 @@ fn depth(text: &str) -> Result<usize, &'static str> {
 }
 
 fn workload_keys() -> PossibleValuesParser {
-    let all = SINGLE.iter().chain(REPLICAS).chain(CHANNEL).chain(JMS);
+    let all = Part::value_variants().iter().flat_map(|it| it.workloads());
     PossibleValuesParser::new(all.map(|workload| workload.key).collect::<BTreeSet<_>>())
 }
 
@@ -399,8 +453,14 @@ mod tests {
     #[test]
     fn filters_leave_only_the_parts_and_servers_that_have_work() {
         assert_eq!(options("").parts(), Part::value_variants());
-        assert_eq!(options("--brokers nats").parts(), [Part::Replicas]);
-        assert_eq!(options("--brokers artemis").parts(), [Part::Jms]);
+        assert_eq!(
+            options("--brokers nats").parts(),
+            [Part::Single, Part::Replicas]
+        );
+        assert_eq!(
+            options("--brokers artemis").parts(),
+            [Part::Jms, Part::Amqp]
+        );
         let commit = options("--workloads commit-100 --baseline old");
         assert_eq!(commit.parts(), [Part::Single]);
         let names = commit.servers(Part::Single);
@@ -415,7 +475,7 @@ mod tests {
     fn a_selection_without_effect_is_refused() {
         for (words, named) in [
             ("--only deep --workloads put-1", "Deep queues"),
-            ("--only single --brokers ferrymq,nats", "NATS"),
+            ("--only channel --brokers ferrymq,nats", "NATS"),
             ("--only single --workloads put-1,put-1024", "put-1"),
             ("--brokers ferrymq --baseline old", "Baseline"),
             ("--brokers baseline", "--baseline"),

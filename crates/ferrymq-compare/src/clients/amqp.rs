@@ -34,7 +34,7 @@ const HEADER_FRAME: u8 = 2;
 const BODY_FRAME: u8 = 3;
 const FRAME_END: u8 = 0xCE;
 
-/// RabbitMQ's default. Every body of the loads fits into one frame.
+/// RabbitMQ's default.
 const FRAME_BYTES_MAX: u32 = 128 * 1024;
 
 /// The start of the arguments of most methods.
@@ -141,7 +141,9 @@ impl Channel {
         self.frame(METHOD_FRAME, 1, &publish)?;
         let length = (body.len() as u64).to_be_bytes();
         self.frame(HEADER_FRAME, 1, &[BASIC_CLASS, &length, PERSISTENT])?;
-        self.frame(BODY_FRAME, 1, &[body])
+        // A frame has 8 bytes of its own.
+        let mut parts = body.chunks(FRAME_BYTES_MAX as usize - 8);
+        parts.try_for_each(|part| self.frame(BODY_FRAME, 1, &[part]))
     }
 }
 

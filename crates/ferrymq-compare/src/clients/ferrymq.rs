@@ -46,7 +46,7 @@ impl Replicated {
 }
 
 pub(crate) struct FerryMq {
-    port: u16,
+    pub(crate) port: u16,
     replicated: Option<Replicated>,
     /// The floor has no MQSC and no handles: the first put to a name creates its queue.
     is_floor: bool,

@@ -1,4 +1,4 @@
-//! NATS JetStream: work-queue streams with three replicas, and push consumers.
+//! NATS JetStream: work-queue streams with a replica on each server, and push consumers.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -89,17 +89,20 @@ impl Connection {
 
 /// A cluster whose servers are named by their client ports.
 pub(crate) struct Nats {
-    pub(crate) ports: [u16; 3],
+    pub(crate) ports: Vec<u16>,
 }
 
 impl Nats {
     /// Clients connect to the leader of their stream, as with the other brokers.
     fn connect_to_leader(&self, queue: &Queue) -> Result<Connection> {
+        if let [port] = self.ports[..] {
+            return Connection::open(port);
+        }
         let operation = format!("STREAM.INFO.{}", queue.name);
         retry(PATIENCE, || {
             let stream = Connection::open(self.ports[0])?.request(&operation, "")?;
             let is_leader = |port: &u16| stream["cluster"]["leader"] == format!("n{port}");
-            let port = self.ports.into_iter().find(is_leader);
+            let port = self.ports.iter().copied().find(is_leader);
             Connection::open(port.ok_or("the stream has no leader")?)
         })
     }
@@ -109,7 +112,7 @@ impl Broker for Nats {
     fn create(&mut self, queues: &[Queue]) -> Result<()> {
         for Queue { name, .. } in queues {
             let stream = json!({
-                "name": name, "subjects": [name], "retention": "workqueue", "storage": "file", "num_replicas": 3,
+                "name": name, "subjects": [name], "retention": "workqueue", "storage": "file", "num_replicas": self.ports.len(),
             });
             // A new cluster first elects a leader and learns of its members.
             retry(PATIENCE, || {

@@ -22,7 +22,9 @@ pub(crate) fn part(results: &Results, part: Part) -> String {
         return String::new();
     }
     let tables = match part {
-        Part::Single | Part::Channel | Part::Jms => rates(results, part) + &details(results, part),
+        Part::Recommended | Part::Single | Part::Channel | Part::Jms | Part::Amqp => {
+            rates(results, part) + &details(results, part)
+        }
         Part::Replicas => rates(results, part) + &details(results, part) + &replication(results),
         Part::Deep => deep(results) + &drain(results),
         Part::Purge => purge(results),

@@ -75,7 +75,8 @@ impl Site {
     pub(crate) fn install_jms_client(&self) -> Result<()> {
         let source = Source::Maven("dependency:copy-dependencies");
         (source.install_once("Qpid JMS", &self.jms_client())).map_err(|error| {
-            format!("Qpid JMS: {error}; or leave out the part jms with --only").into()
+            format!("Qpid JMS: {error}; or leave out the parts recommended and jms with --only")
+                .into()
         })
     }
 

@@ -10,9 +10,15 @@ use super::site::start;
 use super::{Site, ferrymq, rabbitmq};
 use crate::Result;
 use crate::clients::Queue;
-use crate::plan::Name;
+use crate::plan::{Name, Part};
 
 const PROGRAM: &str = include_str!("../../../../tests/amqp-clients/jms/src/Benchmark.java");
+
+const GO_FILES: [(&str, &str); 3] = [
+    ("main.go", include_str!("../../go-amqp/main.go")),
+    ("go.mod", include_str!("../../go-amqp/go.mod")),
+    ("go.sum", include_str!("../../go-amqp/go.sum")),
+];
 
 const QUEUE_PREFIX: &str = "JMS_";
 
@@ -22,24 +28,31 @@ const QUEUES: usize = 8;
 /// A broker, which is killed when this is dropped.
 pub(crate) struct JmsServer {
     pub(crate) name: Name,
-    port: u16,
+    url: String,
     processes: Vec<Process>,
 }
 
 impl JmsServer {
-    pub(crate) fn start(site: &Site, name: Name) -> Result<Self> {
-        let queues = Queue::numbered(QUEUE_PREFIX, QUEUES);
-        let (port, processes) = match name {
-            Name::FerryMq | Name::Baseline => ferrymq::amqp(site, name, &queues),
-            Name::RabbitMq => rabbitmq::amqp(site, &queues),
-            Name::Artemis => artemis(site),
+    pub(crate) fn start(site: &Site, part: Part, name: Name) -> Result<Self> {
+        let (queues, is_cluster) = (
+            Queue::numbered(QUEUE_PREFIX, QUEUES),
+            part == Part::Recommended,
+        );
+        let plain = |(port, processes)| (format!("amqp://127.0.0.1:{port}"), processes);
+        let (url, processes) = match name {
+            Name::FerryMq | Name::Baseline if is_cluster => {
+                ferrymq::jms_replicas(site, name, &queues)
+            }
+            Name::FerryMq | Name::Baseline => ferrymq::amqp(site, name, &queues).map(plain),
+            Name::RabbitMq => rabbitmq::amqp(site, is_cluster, &queues).map(plain),
+            Name::Artemis => artemis(site).map(plain),
             Name::Redis | Name::ActiveMq | Name::Nats | Name::Floor => {
                 Err("it has no JMS workloads".into())
             }
         }?;
         Ok(Self {
             name,
-            port,
+            url,
             processes,
         })
     }
@@ -50,7 +63,7 @@ impl JmsServer {
         } else {
             ""
         };
-        format!("amqp://127.0.0.1:{} {path}{QUEUE_PREFIX}", self.port)
+        format!("{} {path}{QUEUE_PREFIX}", self.url)
     }
 
     pub(crate) fn processes(&self) -> Vec<u32> {
@@ -88,6 +101,19 @@ fn artemis(site: &Site) -> Result<(u16, Vec<Process>)> {
 }
 
 impl Site {
+    /// Builds the Go program, which has the protocol of the JMS program.
+    pub(crate) fn go_program(&self) -> Result<Command> {
+        let folder = self.tools().join("go-amqp");
+        fs::create_dir_all(&folder)?;
+        for (name, text) in GO_FILES {
+            fs::write(folder.join(name), text)?;
+        }
+        let mut go = Command::new("go");
+        go.args(["build", "-buildvcs=false", "-o", "benchmark"]);
+        stdout(go.current_dir(&folder)).map_err(|error| format!("needs Go 1.27: {error}"))?;
+        Ok(Command::new(folder.join("benchmark")))
+    }
+
     /// The command for the JMS program, which ends with its input.
     pub(crate) fn jms_program(&self) -> Result<Command> {
         let source = self.jms_client().join("Benchmark.java");

@@ -38,7 +38,8 @@ impl Server {
             (Name::RabbitMq, _) => rabbitmq::single(site),
             (Name::Redis, _) => others::redis(site),
             (Name::ActiveMq, _) => others::activemq(site),
-            (Name::Nats, _) => others::nats(site),
+            (Name::Nats, Part::Replicas) => others::nats(site, 3),
+            (Name::Nats, _) => others::nats(site, 1),
             (Name::Floor, _) => ferrymq::floor(site),
             (Name::Artemis, _) => Err("it has only JMS workloads".into()),
         }?;

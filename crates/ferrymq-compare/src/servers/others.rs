@@ -43,25 +43,34 @@ pub(super) fn activemq(site: &Site) -> Result<Started> {
     Ok((Box::new(ActiveMq { port }), vec![process]))
 }
 
-pub(super) fn nats(site: &Site) -> Result<Started> {
+pub(super) fn nats(site: &Site, servers: usize) -> Result<Started> {
     let program = site.installation(Name::Nats).join("bin/nats-server");
     let launcher = site.launcher(Name::Nats, &program)?;
-    let ports = [free_port()?, free_port()?, free_port()?];
-    let cluster_ports = [free_port()?, free_port()?, free_port()?];
-    let routes = (cluster_ports.map(|port| format!("nats://127.0.0.1:{port}"))).join(", ");
-    let mut processes = Vec::new();
-    for (port, cluster_port) in ports.into_iter().zip(cluster_ports) {
+    let free_ports = || {
+        (0..servers)
+            .map(|_| free_port())
+            .collect::<std::result::Result<Vec<_>, _>>()
+    };
+    let (ports, cluster_ports) = (free_ports()?, free_ports()?);
+    let routes = cluster_ports
+        .iter()
+        .map(|port| format!("nats://127.0.0.1:{port}"));
+    let (routes, mut processes) = (Vec::from_iter(routes).join(", "), Vec::new());
+    for (port, cluster_port) in ports.iter().zip(cluster_ports) {
+        let cluster = format!(
+            "cluster {{ name: compare, listen: 127.0.0.1:{cluster_port}, routes: [{routes}] }}"
+        );
         let config = format!(
             "listen: 127.0.0.1:{port}\nserver_name: n{port}\nmax_pending: 256MB\nping_interval: \"1h\"\n\
-             jetstream {{ store_dir: \"n{port}\", sync_interval: always }}\n\
-             cluster {{ name: compare, listen: 127.0.0.1:{cluster_port}, routes: [{routes}] }}\n"
+             jetstream {{ store_dir: \"n{port}\", sync_interval: always }}\n{}\n",
+            if servers > 1 { &cluster } else { "" }
         );
         let file = format!("n{port}.conf");
         launcher.write(&file, &config)?;
         processes.push(spawn(&launcher, &mut launcher.command(["-c", &file]))?);
     }
-    for (process, port) in processes.iter_mut().zip(ports) {
-        wait_for_listener(&launcher, process, port)?;
+    for (process, port) in processes.iter_mut().zip(&ports) {
+        wait_for_listener(&launcher, process, *port)?;
     }
     Ok((Box::new(Nats { ports }), processes))
 }

@@ -91,22 +91,30 @@ impl<'a> Nodes<'a> {
 }
 
 pub(super) fn single(site: &Site) -> Result<Started> {
+    let (client, processes) = one(site)?;
+    Ok((Box::new(client), processes))
+}
+
+fn one(site: &Site) -> Result<(RabbitMq, Vec<Process>)> {
     let mut nodes = Nodes::new(site)?;
     let client = nodes.add("", None)?;
     nodes.wait()?;
-    Ok((Box::new(client), nodes.processes))
+    Ok((client, nodes.processes))
 }
 
-/// One node with these queues, and its AMQP port.
-pub(super) fn amqp(site: &Site, queues: &[Queue]) -> Result<(u16, Vec<Process>)> {
-    let mut nodes = Nodes::new(site)?;
-    let mut client = nodes.add("", None)?;
-    nodes.wait()?;
+/// One node or a cluster with these queues, and the AMQP port of their leader.
+pub(super) fn amqp(site: &Site, is_cluster: bool, queues: &[Queue]) -> Result<(u16, Vec<Process>)> {
+    let (mut client, processes) = if is_cluster { cluster(site) } else { one(site) }?;
     client.create(queues)?;
-    Ok((client.port, nodes.processes))
+    Ok((client.port, processes))
 }
 
 pub(super) fn replicas(site: &Site) -> Result<Started> {
+    let (client, processes) = cluster(site)?;
+    Ok((Box::new(client), processes))
+}
+
+fn cluster(site: &Site) -> Result<(RabbitMq, Vec<Process>)> {
     let mut members = "cluster_formation.peer_discovery_backend = classic_config\n".to_owned();
     for number in 1..=3 {
         writeln!(
@@ -126,7 +134,7 @@ pub(super) fn replicas(site: &Site) -> Result<Started> {
             .map_err(|error| format!("the nodes did not form a cluster: {error}"))?;
     }
     client.delete(&probe)?;
-    Ok((Box::new(client), nodes.processes))
+    Ok((client, nodes.processes))
 }
 
 pub(super) fn shovel(site: &Site) -> Result<Started> {

@@ -1,0 +1,5 @@
+module benchmark
+
+go 1.27
+
+require github.com/Azure/go-amqp v1.7.0
