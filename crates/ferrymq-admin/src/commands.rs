@@ -109,9 +109,7 @@ pub async fn run(
                 remarks.extend(Box::pin(executor.stranded_backlogs()).await);
             }
             let answer = answer.with_remarks(&remarks);
-            executor
-                .follow_up(action.as_ref(), answer, &std::sync::OnceLock::new())
-                .await
+            executor.follow_up(action.as_ref(), answer).await
         }
         Err(error) => Answer::syntax(command, &error),
     };

@@ -485,7 +485,10 @@ impl Report {
     /// A line of the script as it was typed; `number` if a command starts on it.
     pub fn echo(&mut self, number: Option<u64>, line: &str) {
         let number = number.map_or_else(String::new, |n| n.to_string());
-        let line = self.secrets.hide_in_line(line);
+        let mut line = self.secrets.hide_in_line(line);
+        if let Some((end, _)) = line.char_indices().nth(2 * crate::script::LINE_LENGTH_MAX) {
+            line.replace_range(end.., "...");
+        }
         self.lines.push(format!("{number:>6} : {}", clean(&line)));
     }
 

@@ -121,7 +121,11 @@ fn keyword_of(word: &str) -> Option<(&'static str, usize)> {
         return Some((keyword, keyword.len()));
     }
     let is_near = |keyword: &&str| {
-        word.len().abs_diff(keyword.len()) <= 2 && strsim::osa_distance(word, keyword) <= 2
+        // Counting the missing letters rules out most words, and is much faster.
+        let missing = keyword.bytes().filter(|it| !word.as_bytes().contains(it));
+        word.len().abs_diff(keyword.len()) <= 2
+            && missing.count() <= 2
+            && strsim::osa_distance(word, keyword) <= 2
     };
     let is_hint = word == "PASS" || HINTS.iter().any(|hint| word.contains(hint));
     let keyword = is_hint

@@ -83,11 +83,12 @@ pub(crate) fn subscriptions(
     status: &RuntimeStatus,
 ) -> Vec<Found> {
     let mut found = BTreeMap::new();
-    let defined = queue_manager.kept.values();
+    let defined = (queue_manager.kept.values()).filter(|it| display.name.matches(it.name.as_str()));
     for object in defined.filter(|o| o.name.kind() == KeptKind::Subscription) {
         found.insert(object.name.as_str(), kept(object));
     }
-    for subscription in &status.topics.subscriptions {
+    let running = status.topics.subscriptions.iter();
+    for subscription in running.filter(|it| display.name.matches(it.definition.name.as_str())) {
         let mut of_it = kept(&subscription.definition);
         let all = shown(SUBSCRIPTION_STATUS, subscription);
         for keyword in SUBSCRIPTION_RUNTIME {
@@ -107,9 +108,7 @@ pub(crate) fn subscriptions(
         }
         found.insert(subscription.definition.name.as_str(), of_it);
     }
-    let named = found.into_iter();
-    let named = named.filter(|(name, _)| display.name.matches(name));
-    named.map(|(_, found)| found).collect()
+    found.into_values().collect()
 }
 
 /// `DISPLAY SBSTATUS`.

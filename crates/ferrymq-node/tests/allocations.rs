@@ -1,4 +1,4 @@
-//! Counts the allocations of a whole node, from the gRPC listener to the journal, for each pipelined put and for monitoring.
+//! Counts the allocations of a whole node, from the gRPC listener to the journal, for each pipelined put, and for administration at two sizes.
 //!
 //! It is a program of its own, whose tests take turns, because the count includes every thread but the client's.
 
@@ -9,7 +9,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ferrymq_node::dev::{self, DevOptions};
-use ferrymq_proto::admin_v1::{RunMqscCommandsRequest, admin_client::AdminClient};
+use ferrymq_proto::admin_v1::{
+    GetStatusRequest, RunMqscCommandsRequest, admin_client::AdminClient,
+    monitor_client::MonitorClient,
+};
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
 use parking_lot::Mutex;
@@ -251,6 +254,107 @@ fn more_queues_burden_neither_one_display_nor_the_network_thread_of_a_scrape() {
     shutdown.cancel();
     node.join().unwrap();
     let is_flat = |(few, many): (u64, u64)| 2 * many <= 3 * few;
+    assert!(
+        few.into_iter().zip(many).all(is_flat),
+        "{few:?} became {many:?}"
+    );
+}
+
+/// Each team has a queue, its backout queue, a generic record and a subscription.
+fn teams(numbers: std::ops::Range<u64>) -> Vec<String> {
+    let of_team = |n| {
+        [
+            format!("DEFINE QLOCAL(APP{n}.IN.BACKOUT)"),
+            format!("DEFINE QLOCAL(APP{n}.IN) BOQNAME(APP{n}.IN.BACKOUT)"),
+            format!(
+                "SET AUTHREC PROFILE('APP{n}.**') OBJTYPE(QUEUE) GROUP('team{n}') AUTHADD(PUT,GET)"
+            ),
+            format!("DEFINE SUB(S{n}) TOPICSTR('t/{n}') DEST(APP{n}.IN)"),
+        ]
+    };
+    numbers.flat_map(of_team).collect()
+}
+
+#[test]
+fn planning_a_file_allocates_as_much_for_each_team_with_ten_times_the_teams() {
+    let _turn = TURN.lock();
+    let [few, many] = [10, 100].map(|count| {
+        let script = ferrymq_scripts::read_script(&teams(0..count).join("\n"));
+        let empty = ferrymq_scripts::Rehearsal::new();
+        let plan = || {
+            let proposal = ferrymq_scripts::propose(&empty, &script, false);
+            // The first record also changes AUTHREC of the queue manager.
+            assert_eq!(proposal.changes.len(), script.len() + 1);
+        };
+        fewest(&ALLOCATIONS, plan) / count
+    });
+    assert!(2 * many <= 3 * few, "{few} became {many}");
+}
+
+#[test]
+fn a_command_on_one_object_allocates_as_much_among_ten_times_the_objects() {
+    IS_CLIENT.set(true);
+    let _turn = TURN.lock();
+    let runtime = || Builder::new_current_thread().enable_all().build().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let options = DevOptions {
+        data_dir: directory.path().join("data"),
+        port: 0,
+    };
+    let shutdown = CancellationToken::new();
+    let (stop, (ready, address)) = (shutdown.clone(), std::sync::mpsc::channel());
+    let node = std::thread::spawn(move || {
+        let run = dev::run(&options, None, None, stop, move |node| {
+            ready.send(node.mq).unwrap()
+        });
+        runtime().block_on(Box::pin(run)).unwrap();
+    });
+    let (mq, client) = (address.recv().expect("the node starts"), runtime());
+    let endpoint = tonic::transport::Endpoint::from_shared(format!("http://{mq}")).unwrap();
+    let channel = client.block_on(endpoint.connect()).unwrap();
+    let mqsc = |commands: Vec<String>| {
+        let request = RunMqscCommandsRequest {
+            queue_manager: String::new(),
+            commands,
+        };
+        let response =
+            client.block_on(AdminClient::new(channel.clone()).run_mqsc_commands(request));
+        for answer in response.unwrap().into_inner().answers {
+            assert_eq!(answer.completion_code, 0, "{:?}", answer.lines);
+        }
+    };
+    let [few, many] = [0..50, 50..500].map(|numbers| {
+        teams(numbers).chunks(100).for_each(|it| mqsc(it.to_vec()));
+        let deletion = || {
+            ["DEFINE QLOCAL(ONE)", "DELETE QLOCAL(ONE)"]
+                .into_iter()
+                .for_each(|it| mqsc(vec![it.to_owned()]))
+        };
+        let subscription = || {
+            mqsc(vec![format!(
+                "DEFINE SUB(N{}) TOPICSTR('n') DEST(APP0.IN)",
+                ALLOCATIONS.load(Ordering::Relaxed)
+            )])
+        };
+        let page = || {
+            let request = GetStatusRequest {
+                queue_limit: 5,
+                ..GetStatusRequest::default()
+            };
+            let status = client.block_on(MonitorClient::new(channel.clone()).get_status(request));
+            assert_eq!(status.unwrap().into_inner().queues.len(), 5);
+        };
+        [
+            fewest(&ALLOCATIONS, deletion),
+            fewest(&ALLOCATIONS, subscription),
+            fewest(&ALLOCATIONS, page),
+        ]
+    });
+    drop((channel, client));
+    shutdown.cancel();
+    node.join().unwrap();
+    // A change copies a node of each tree of definitions, and those nodes are not yet full at the smaller size.
+    let is_flat = |(few, many): (u64, u64)| many <= 2 * few;
     assert!(
         few.into_iter().zip(many).all(is_flat),
         "{few:?} became {many:?}"

@@ -2,7 +2,6 @@
 
 mod order;
 
-use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::references::{Dependants, missing_targets};
@@ -193,7 +192,7 @@ fn run(mut after: Rehearsal, script: &[ScriptCommand], prune: bool) -> (Rehearsa
             }
         }
     }
-    let (objects, dependants) = (after.queue_manager(), OnceCell::new());
+    let (objects, mut dependants) = (after.queue_manager(), Dependants::default());
     for command in script.iter().filter(|it| !it.summary().contains("SYSTEM.")) {
         let Some(action) = command.statement.as_ref().ok().and_then(Statement::action) else {
             continue;
@@ -207,11 +206,9 @@ fn run(mut after: Rehearsal, script: &[ScriptCommand], prune: bool) -> (Rehearsa
                 dead_letter_problem(objects, kind, name)?
             ))
         });
-        let named = action.deleted().and_then(|(kind, name)| {
-            dependants
-                .get_or_init(|| Dependants::of(objects))
-                .warning(kind.class(), name)
-        });
+        let named = action
+            .deleted()
+            .and_then(|(kind, name)| dependants.follow(objects).warning(kind.class(), name));
         let texts = missing
             .chain(unusable)
             .chain(named)

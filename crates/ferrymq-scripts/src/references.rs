@@ -1,12 +1,12 @@
 //! What definitions name that is missing, and which definitions name an object. Every way to define or delete one warns through this.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_mqsc::{Attribute, Subject};
 use ferrymq_objects::{
     Action, AttributeForm, AttributeSpec, AttributeValue, DefinitionType, KeptKind, KeptName,
-    ObjectClass, ObjectKind, Queue, QueueManager, Usage, queue_manager_attribute,
-    queue_manager_attributes,
+    ObjectClass, ObjectKind, ObjectMap, Queue, QueueManager, Usage, changed_keys,
+    queue_manager_attribute, queue_manager_attributes,
 };
 use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
@@ -50,103 +50,120 @@ pub fn missing_targets(queue_manager: &QueueManager, action: &Action) -> Vec<Mis
     found.collect()
 }
 
-/// The definitions that name each queue, process and topic object. Making it takes time for each definition.
+/// The definitions that name each queue, process and topic object.
 #[derive(Debug, Default)]
-pub struct Dependants(BTreeMap<String, Vec<(ObjectClass, String)>>);
+pub struct Dependants {
+    /// The version that `by_target` describes.
+    of: Option<QueueManager>,
+    by_target: BTreeMap<String, BTreeSet<(String, ObjectClass)>>,
+    /// The attributes of each kind that name something.
+    keywords: BTreeMap<Option<ObjectKind>, Vec<(&'static str, ObjectClass)>>,
+}
 
 impl Dependants {
-    /// Of a queue manager.
-    #[must_use]
-    pub fn of(queue_manager: &QueueManager) -> Self {
-        let (mut all, mut keywords) = (Self::default(), BTreeMap::new());
-        let naming = |specs: Vec<&'static AttributeSpec>| {
-            Vec::from_iter(
-                specs
-                    .into_iter()
-                    .filter_map(|it| match (it.keyword, it.form) {
-                        ("TOPICOBJ" | "TPROOT", _) => Some((it.keyword, TOPIC)),
-                        ("TARGET", _) | (_, AttributeForm::QueueName) => {
-                            Some((it.keyword, ObjectClass::Queue))
-                        }
-                        (_, AttributeForm::ProcessName) => Some((it.keyword, ObjectClass::Process)),
-                        _ => None,
-                    }),
-            )
-        };
-        let mut add = |kind: Option<ObjectKind>,
-                       name: &str,
-                       value_of: &dyn Fn(&str) -> Option<AttributeValue>| {
-            let specs = || {
-                kind.map_or_else(
-                    || queue_manager_attributes().collect(),
-                    ObjectKind::attributes,
-                )
-            };
-            for &(keyword, class) in keywords
-                .entry(kind)
-                .or_insert_with(|| naming(specs()))
-                .iter()
-            {
-                let value = value_of(keyword);
-                let Some(target) = value
-                    .as_ref()
-                    .and_then(AttributeValue::as_str)
-                    .filter(|it| !it.is_empty())
-                else {
-                    continue;
-                };
-                let subject = kind.map_or(Subject::QueueManager, |kind| Subject::Object {
-                    kind,
-                    name: name.to_owned(),
-                });
-                let class = if names_topic(&subject, keyword, queue_manager) {
-                    TOPIC
-                } else {
-                    class
-                };
-                if must_be_here(&subject, keyword, queue_manager) {
-                    all.0
-                        .entry(target.to_owned())
-                        .or_default()
-                        .push((class, format!("{keyword} of {subject}")));
-                }
+    /// Makes these the dependants in `new`. It takes time for each definition that differs from the last version.
+    pub fn follow(&mut self, new: &QueueManager) -> &Self {
+        let old = self.of.replace(new.clone());
+        let old = old.filter(|it| it.attributes.name == new.attributes.name);
+        match &old {
+            Some(old) => self.update(old, Some(new), false),
+            None => self.by_target.clear(),
+        }
+        self.update(new, old.as_ref(), true);
+        self
+    }
+
+    /// Adds or removes the references of those definitions in `of` that `other` does not have.
+    fn update(&mut self, of: &QueueManager, other: Option<&QueueManager>, adds: bool) {
+        fn own<'a, K: Ord, V: PartialEq>(
+            map: &'a ObjectMap<K, V>,
+            other: Option<&'a ObjectMap<K, V>>,
+        ) -> Vec<&'a V> {
+            match other {
+                Some(other) => changed_keys(other, map)
+                    .filter_map(|it| map.get(it))
+                    .collect(),
+                None => map.values().collect(),
             }
-        };
-        let settings = queue_manager.attributes.settings();
-        add(None, "", &|keyword| settings.get(keyword).cloned());
-        for queue in queue_manager.queues.values() {
-            add(Some(queue.kind()), queue.base().name.as_str(), &|it| {
-                queue.setting(it)
-            });
         }
-        for channel in queue_manager.channels.values() {
-            add(Some(channel.kind()), channel.base().name.as_str(), &|it| {
-                channel.setting(it)
-            });
+        let mut found = Vec::new();
+        let settings = of.attributes.settings();
+        found.extend(self.references(of, None, "", &|it| settings.get(it).cloned()));
+        for queue in own(&of.queues, other.map(|it| &it.queues)) {
+            let (kind, name) = (Some(queue.kind()), queue.base().name.as_str());
+            found.extend(self.references(of, kind, name, &|it| queue.setting(it)));
         }
-        for object in queue_manager.kept.values() {
+        for channel in own(&of.channels, other.map(|it| &it.channels)) {
+            let (kind, name) = (Some(channel.kind()), channel.base().name.as_str());
+            found.extend(self.references(of, kind, name, &|it| channel.setting(it)));
+        }
+        for object in own(&of.kept, other.map(|it| &it.kept)) {
             let (kind, settings) = (ObjectKind::Kept(object.name.kind()), object.settings());
-            add(Some(kind), object.name.as_str(), &|it| {
-                settings.get(it).cloned()
-            });
+            let value_of = |it: &str| settings.get(it).cloned();
+            found.extend(self.references(of, Some(kind), object.name.as_str(), &value_of));
         }
-        for rule in queue_manager.dead_letter_rules.values() {
+        for rule in own(&of.dead_letter_rules, other.map(|it| &it.dead_letter_rules)) {
             if let (Some(queue), None) = (&rule.forward_queue, &rule.forward_queue_manager) {
-                let named = (
-                    ObjectClass::Queue,
-                    format!("FWDQ of DLQRULE({})", rule.name),
-                );
-                all.0.entry(queue.to_string()).or_default().push(named);
+                let named = format!("FWDQ of DLQRULE({})", rule.name);
+                found.push((queue.to_string(), (named, ObjectClass::Queue)));
             }
         }
-        all
+        for (target, named) in found {
+            let all = self.by_target.entry(target.clone()).or_default();
+            if adds {
+                all.insert(named);
+            } else if all.remove(&named) && all.is_empty() {
+                self.by_target.remove(&target);
+            }
+        }
+    }
+
+    /// What one definition names, each with the attribute that does and the class of the target. `kind` is `None` for the queue manager.
+    fn references(
+        &mut self,
+        queue_manager: &QueueManager,
+        kind: Option<ObjectKind>,
+        name: &str,
+        value_of: &dyn Fn(&str) -> Option<AttributeValue>,
+    ) -> Vec<(String, (String, ObjectClass))> {
+        let keywords = self.keywords.entry(kind).or_insert_with(|| {
+            let specs = kind.map_or_else(
+                || queue_manager_attributes().collect(),
+                ObjectKind::attributes,
+            );
+            let class_of = |it: &AttributeSpec| match (it.keyword, it.form) {
+                ("TOPICOBJ" | "TPROOT", _) => Some(TOPIC),
+                ("TARGET", _) | (_, AttributeForm::QueueName) => Some(ObjectClass::Queue),
+                (_, AttributeForm::ProcessName) => Some(ObjectClass::Process),
+                _ => None,
+            };
+            specs
+                .into_iter()
+                .filter_map(|it| Some((it.keyword, class_of(it)?)))
+                .collect()
+        });
+        let reference = |&(keyword, class): &(&str, ObjectClass)| {
+            let value = value_of(keyword)?;
+            let target = value.as_str().filter(|it| !it.is_empty())?;
+            let subject = kind.map_or(Subject::QueueManager, |kind| Subject::Object {
+                kind,
+                name: name.to_owned(),
+            });
+            let is_topic = names_topic(&subject, keyword, queue_manager);
+            let named = (
+                format!("{keyword} of {subject}"),
+                if is_topic { TOPIC } else { class },
+            );
+            must_be_here(&subject, keyword, queue_manager).then(|| (target.to_owned(), named))
+        };
+        keywords.iter().filter_map(reference).collect()
     }
 
     /// A sentence for the deletion of an object; `None` if nothing names it.
     #[must_use]
     pub fn warning(&self, class: ObjectClass, name: &str) -> Option<String> {
-        let all = self.0.get(name)?.iter().filter(|it| it.0 == class);
-        let named = Vec::from_iter(all.clone().take(NAMED_MAX).map(|it| it.1.as_str())).join(", ");
+        let all = self.by_target.get(name)?.iter().filter(|it| it.1 == class);
+        let named = Vec::from_iter(all.clone().take(NAMED_MAX).map(|it| it.0.as_str())).join(", ");
         let more = match all.count() {
             0 => return None,
             1..=NAMED_MAX => String::new(),

@@ -176,7 +176,14 @@ impl Client {
 
     /// The status of the queue with exactly this name.
     pub(crate) async fn queue(&self, qmgr: &str, name: &str) -> Result<Option<pb::QueueSummary>> {
-        let queues = self.status(qmgr, &QueueName::mq_form(name)).await?.queues;
+        // A name sorts before those that it begins.
+        let request = pb::GetStatusRequest {
+            queue_manager: qmgr.to_owned(),
+            queue_prefix: QueueName::mq_form(name).into_owned(),
+            queue_limit: 1,
+            ..Default::default()
+        };
+        let queues = self.call(request).await?.queues;
         Ok(queues
             .into_iter()
             .find(|queue| QueueName::are_same(&queue.name, name)))

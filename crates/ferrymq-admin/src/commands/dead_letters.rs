@@ -1,31 +1,22 @@
 //! What a change of definitions means for failed messages.
 
-use std::sync::OnceLock;
-
 use ferrymq_engine::{Failure, Reply, Request, request};
 use ferrymq_mqsc::{Answer, dead_letter_problem};
 use ferrymq_objects::{Action, ObjectClass, ObjectKind, OperatorMessage};
-use ferrymq_scripts::{Dependants, exclusive_model_problem, missing_targets};
+use ferrymq_scripts::{exclusive_model_problem, missing_targets};
 use ferrymq_types::QueueName;
 
 use super::{Executor, changed_object};
 
 impl Executor<'_> {
     /// The warnings for what a definition names in vain, and for the dependants of a deleted object.
-    async fn reference_warnings(
-        &self,
-        action: &Action,
-        dependants: &OnceLock<Dependants>,
-    ) -> Vec<OperatorMessage> {
+    async fn reference_warnings(&self, action: &Action) -> Vec<OperatorMessage> {
         let objects = self.objects();
         let deleted = action
             .deleted()
             .filter(|(kind, _)| kind.class() != ObjectClass::Channel);
-        let mut texts = Vec::from_iter(deleted.and_then(|(kind, name)| {
-            dependants
-                .get_or_init(|| Dependants::of(&objects))
-                .warning(kind.class(), name)
-        }));
+        let mut texts =
+            Vec::from_iter(deleted.and_then(|it| self.server.dependants_warning(&objects, it)));
         for target in missing_targets(&objects, action) {
             let is_dynamic = match &target.queue {
                 Some(queue) => !matches!(self.is_dynamic(queue).await, Ok(None)),
@@ -40,17 +31,11 @@ impl Executor<'_> {
     }
 
     /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets, exclusive `AUTOQ` models and removed dead letters.
-    /// Commands that were made together share `dependants`.
-    pub(super) async fn follow_up(
-        &self,
-        action: Option<&Action>,
-        answer: Answer,
-        dependants: &OnceLock<Dependants>,
-    ) -> Answer {
+    pub(super) async fn follow_up(&self, action: Option<&Action>, answer: Answer) -> Answer {
         let Some(action) = action.filter(|_| answer.is_done()) else {
             return answer;
         };
-        let mut remarks = Box::pin(self.reference_warnings(action, dependants)).await;
+        let mut remarks = Box::pin(self.reference_warnings(action)).await;
         remarks.extend(ferrymq_scripts::authentication_warning(
             &self.objects(),
             action,

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use ferrymq_cluster::queue_managers::LocalQueueManager;
 use ferrymq_mqsc::{Answer, Command, dead_letter_problem};
 use ferrymq_objects::{Definitions, ObjectKind, QueueManager};
-use ferrymq_scripts::Dependants;
 use ferrymq_types::ReasonCode;
 
 use super::{CommandServer, Executor, changed_object};
@@ -40,8 +39,8 @@ pub(crate) fn propose(
             local.handle.objects(),
             action.deleted().ok_or_else(unsupported)?,
         );
-        let warning = Dependants::of(&definitions)
-            .warning(kind.class(), name)
+        let warning = server
+            .dependants_warning(&definitions, (kind, name))
             .unwrap_or_default();
         return Ok(Proposal {
             definitions,

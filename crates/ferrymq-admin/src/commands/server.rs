@@ -7,8 +7,10 @@ use std::sync::Arc;
 use ferrymq_cluster::node::Node;
 use ferrymq_cluster::queue_managers::QueueManagers;
 use ferrymq_cluster::replication::Replication;
+use ferrymq_objects::{DeleteKind, QueueManager};
 use ferrymq_runtime::host::Host;
 use ferrymq_runtime::security::Security;
+use ferrymq_scripts::Dependants;
 use ferrymq_types::QueueManagerName;
 use parking_lot::RwLock;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -41,6 +43,8 @@ pub struct CommandServer {
     node: Arc<Node>,
     reports: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
     script_turns: Mutex<BTreeMap<QueueManagerName, Arc<Mutex<()>>>>,
+    /// Of the queue manager that had the last deletion.
+    dependants: parking_lot::Mutex<Dependants>,
 }
 
 impl CommandServer {
@@ -49,7 +53,20 @@ impl CommandServer {
             node,
             reports: RwLock::default(),
             script_turns: Mutex::default(),
+            dependants: parking_lot::Mutex::default(),
         }
+    }
+
+    /// The warning for the deletion of an object that other definitions name.
+    pub(super) fn dependants_warning(
+        &self,
+        objects: &QueueManager,
+        (kind, name): (DeleteKind, &str),
+    ) -> Option<String> {
+        self.dependants
+            .lock()
+            .follow(objects)
+            .warning(kind.class(), name)
     }
 
     pub fn node(&self) -> &Node {

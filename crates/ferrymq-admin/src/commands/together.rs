@@ -171,7 +171,6 @@ impl Executor<'_> {
             None => true,
         };
         let now = self.objects().attributes.authority_checks;
-        let dependants = std::sync::OnceLock::new();
         let mut answers = Vec::with_capacity(definitions.len());
         for (one, proposed) in definitions.into_iter().zip(proposed) {
             let answer = match proposed {
@@ -185,7 +184,7 @@ impl Executor<'_> {
                 remarks.extend(rights::remarks(core::mem::replace(&mut checks, now), now));
             }
             let answer = answer.with_remarks(&remarks);
-            let answer = self.follow_up(Some(&one.action), answer, &dependants).await;
+            let answer = self.follow_up(Some(&one.action), answer).await;
             note(self.local, self.who, &one.shown, answer.reason);
             rule.note(one.command, answer.reason, &answer.lines, one.later);
             answers.push(answer);

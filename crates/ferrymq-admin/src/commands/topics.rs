@@ -204,10 +204,9 @@ impl Executor<'_> {
         }
         let failed = |reason| Box::new(Answer::failed(reason, name));
         if is_new {
-            let status = self.topic_status().await;
-            let status = status.map_err(|failure| failed(failure.reason))?;
-            let mut of_others = status.subscriptions.iter();
-            if of_others.any(|s| !s.is_administrative && s.definition.name.as_str() == name) {
+            let found = subscriptions::find(&self.local.handle.connect(), name).await;
+            let found = found.map_err(|failure| failed(failure.reason))?;
+            if found.is_some_and(|it| !it.is_administrative) {
                 let (kind, name) = (SUBSCRIPTION, name.clone());
                 return Err(Box::new(Answer::refused(&CommandError::Exists {
                     kind,

@@ -25,6 +25,9 @@ use tonic::{Request, Response, Status};
 use crate::problems;
 use crate::services::admin::{AdminService, Place};
 
+/// Queues whose statistics are asked for together.
+const STATISTICS_AT_ONCE: usize = 256;
+
 const DELAYS_MAX: u32 = 12;
 
 #[derive(Debug)]
@@ -53,18 +56,21 @@ impl MonitorService {
         let (connection, objects) = (local.handle.connect(), local.handle.objects());
         let fail = |failure| *status(failure, local.handle.name());
         let beginning = request.queue_prefix.clone();
-        let statistics = connection.ask(request::QueueStatistics { beginning }).await;
-        let (statistics, mut status) =
-            (statistics.map_err(fail)?, pb::GetStatusResponse::default());
-        if request.with_problems && request.queue_prefix.is_empty() {
-            let all = problems::of_queue_manager(&local, &statistics)
+        let with_problems = request.with_problems && beginning.is_empty();
+        let (mut statistics, mut status) = (None, pb::GetStatusResponse::default());
+        if with_problems || request.queue_limit == 0 {
+            let all = connection.ask(request::QueueStatistics { beginning }).await;
+            statistics = Some(all.map_err(fail)?);
+        }
+        if let Some(statistics) = statistics.as_ref().filter(|_| with_problems) {
+            let all = problems::of_queue_manager(&local, statistics)
                 .await
                 .map_err(fail)?;
             status.problems = Some(pb::Problems { all });
         }
         if !request.without_lists {
             status.connection_name = self.0.server.host().client_address();
-            let queues = queues(&connection, &objects, &statistics, &request.queue_prefix).await;
+            let queues = queues(&connection, &objects, statistics, &request).await;
             status.queues = queues.map_err(fail)?;
             status.channels = channels(&connection, &objects, &local)
                 .await
@@ -89,7 +95,12 @@ impl Monitor for MonitorService {
         request: Request<pb::GetStatusRequest>,
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
         let view = self.0.admit_operator(&request)?.view;
-        let mut response = self.status(request.into_inner()).await?;
+        let mut request = request.into_inner();
+        if view.is_limited() {
+            // The limit would count queues that the caller may not see.
+            request.queue_limit = 0;
+        }
+        let mut response = self.status(request).await?;
         if view.is_limited() {
             let status = response.get_mut();
             status.queues.retain(|queue| view.shows(&queue.name));
@@ -224,8 +235,8 @@ impl Monitor for MonitorService {
 async fn queues(
     connection: &Connection,
     objects: &QueueManager,
-    statistics: &BTreeMap<QueueName, QueueStatistics>,
-    prefix: &str,
+    statistics: Option<BTreeMap<QueueName, QueueStatistics>>,
+    request: &pb::GetStatusRequest,
 ) -> Result<Vec<pb::QueueSummary>, Failure> {
     let dynamic = connection.ask(request::DynamicQueues).await?;
     let dynamic: BTreeMap<_, _> = dynamic
@@ -240,19 +251,32 @@ async fn queues(
             Queue::Alias(_) | Queue::Model(_) | Queue::Remote(_) => None,
         })
         .collect();
+    let prefix = &request.queue_prefix;
     let whole = QueueName::mq_form(prefix);
-    let mut queues: Vec<_> = all()
-        .filter(|queue| {
-            let name = &queue.base().name;
-            name.as_str().starts_with(prefix) || name.mq_name() == whole
-        })
-        .map(|queue| {
-            let name = &queue.base().name;
-            queue_summary(queue, statistics.get(name), backout_queues.contains(name))
-        })
-        .collect();
-    queues.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(queues)
+    let mut queues = Vec::from_iter(all().map(|it| (&it.base().name, it)).filter(|(name, _)| {
+        (name.as_str().starts_with(prefix) || name.mq_name() == whole)
+            && name.as_str() > request.queues_after.as_str()
+    }));
+    queues.sort_by_key(|(name, _)| name.as_str());
+    let statistics = if let Some(all) = statistics {
+        all
+    } else {
+        queues.truncate(request.queue_limit as usize);
+        let names = Vec::from_iter(queues.iter().map(|it| it.0.clone()));
+        let mut statistics = BTreeMap::new();
+        for page in names.chunks(STATISTICS_AT_ONCE) {
+            let asked = page
+                .iter()
+                .map(|it| connection.ask(request::StatisticsOf(it.clone())));
+            let found = futures::future::try_join_all(Vec::from_iter(asked)).await?;
+            statistics.extend(found.into_iter().flatten());
+        }
+        statistics
+    };
+    let summaries = queues.into_iter().map(|(name, queue)| {
+        queue_summary(queue, statistics.get(name), backout_queues.contains(name))
+    });
+    Ok(summaries.collect())
 }
 
 /// An ordinary queue that some `BOQNAME` names counts as a backout queue.

@@ -22,6 +22,8 @@ pub struct SubscriptionExport {
     pub client_id: Option<String>,
     /// Whether it outlives its users.
     pub is_durable: bool,
+    /// Whether a command defined it.
+    pub is_administrative: bool,
     /// See [`crate::spans_cluster`].
     pub spans_cluster: bool,
     /// Its topic string.

@@ -75,7 +75,14 @@ impl Caller {
                 .saturating_add(descriptor.properties.length()),
         )
         .and_then(|()| rfh2::fold(descriptor, &mut put.body))
-        .map_err(|reason| failed(reason, named))?;
+        .map_err(|reason| match reason {
+            ReasonCode::RFH_ERROR => failed(reason, named).explained(&format!(
+                "the MQRFH2 headers are malformed, or exceed the limits of {} headers and {} bytes",
+                rfh2::RFH2_HEADERS_MAX,
+                rfh2::RFH2_LENGTH_MAX
+            )),
+            _ => failed(reason, named),
+        })?;
         asker.may_lead_further(self.queue_manager(), descriptor, &put.body)?;
         if !matches!(put.context, Context::SetIdentity | Context::SetAll) {
             descriptor.user_identifier.clone_from(&self.client.user);

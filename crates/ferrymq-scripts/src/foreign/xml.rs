@@ -20,8 +20,13 @@ pub(super) fn read(text: &str) -> Result<Document<'_>, NotReadable> {
         nodes_limit: NODES_MAX,
         ..ParsingOptions::default()
     };
-    let document = Document::parse_with_options(text, options)
-        .map_err(|error| NotReadable(typography(text).unwrap_or_else(|| error.to_string())))?;
+    let document = Document::parse_with_options(text, options).map_err(|error| {
+        NotReadable(if error == roxmltree::Error::NodesLimitReached {
+            format!("it has too many elements, texts and comments; the limit is {NODES_MAX}")
+        } else {
+            typography(text).unwrap_or_else(|| error.to_string())
+        })
+    })?;
     // The decoder has replaced each invalid byte, which only a comment may contain.
     let is_damaged = |node: &Node<'_, '_>| {
         let own = node.text().filter(|_| node.is_text());

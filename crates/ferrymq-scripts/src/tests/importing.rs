@@ -336,7 +336,7 @@ fn what_is_no_configuration_is_refused() {
             "<!DOCTYPE a [<!ENTITY b SYSTEM 'file:///etc/passwd'>]><a>&b;</a>",
             "DTD",
         ),
-        (Product::ActiveMq, &many, "too many"),
+        (Product::ActiveMq, &many, "the limit is 100000"),
         (Product::ActiveMq, &long, "longer than"),
     ];
     for (product, text, expected) in table {

@@ -9,6 +9,7 @@ mod advice;
 mod amqp_channels;
 #[path = "../../../ferrymq-mqsc/src/tests/bench.rs"]
 mod bench;
+mod dependants;
 mod exporting;
 mod failure_rule;
 mod importing;

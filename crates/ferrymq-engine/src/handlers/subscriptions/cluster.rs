@@ -110,6 +110,7 @@ impl SubscriptionHandler<'_> {
             users: subscription.users.iter().map(|(user, _)| *user).collect(),
             client_id: subscription.client_id().map(str::to_owned),
             is_durable: subscription.is_durable(),
+            is_administrative: matches!(subscription.origin, Origin::Command(_)),
             spans_cluster: spans_cluster(qmgr, &subscription.terms),
             topic: subscription.terms.topic.to_string(),
         };

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -99,10 +100,15 @@ pub(super) async fn list_queues(
     call: Call<NameFilter>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<List<Queue>>> {
-    let status = call
-        .client
-        .status(&call.qmgr, &call.options.prefix.unwrap_or_default())
-        .await?;
+    let request = pb::GetStatusRequest {
+        queue_manager: call.qmgr,
+        queue_prefix: call.options.prefix.unwrap_or_default(),
+        queues_after: paging.cursor.clone().unwrap_or_default(),
+        // One more shows whether another page follows.
+        queue_limit: u32::from(paging.limit()?) + 1,
+        ..Default::default()
+    };
+    let status = call.client.call(request).await?;
     paging.by_key(status.queues.into_iter().map(Queue::from), |queue| {
         queue.name.clone()
     })
