@@ -161,19 +161,6 @@ impl Client {
         Ok(clusters.find(|cluster| cluster.members.iter().any(|member| member == qmgr)))
     }
 
-    pub(crate) async fn status(
-        &self,
-        qmgr: &str,
-        queue_prefix: &str,
-    ) -> Result<pb::GetStatusResponse> {
-        let request = pb::GetStatusRequest {
-            queue_manager: qmgr.to_owned(),
-            queue_prefix: queue_prefix.to_owned(),
-            ..Default::default()
-        };
-        self.call(request).await
-    }
-
     /// The status of the queue with exactly this name.
     pub(crate) async fn queue(&self, qmgr: &str, name: &str) -> Result<Option<pb::QueueSummary>> {
         // A name sorts before those that it begins.
