@@ -17,7 +17,10 @@ fn a_rules_table_makes_one_call_for_a_page_and_names_each_refusal() {
         printf 'WAIT(NO) RETRYINT(1)\nACTION(FWD) FWDQ(SMALL) HEADER(NO) RETRY(2)\nACTION(RETRY)\n' >rules
         ferrymq dlq run -f rules DLQ.Q -o ndjson >done
         [ $(jq -s 'map(select(.refused == 2053)) | length' done) = 100 ]
-        [ $(jq -s 'map(select(.done).operation) | unique | length' done) = 2 ]
+        calls() { jq -s --arg action $1 'map(select(.done and .action == $action).operation) | unique | length' done; }
+        [ $(calls FWD) = 1 ]
+        # The refused messages were on two pages, which may become due together or apart.
+        [ $(calls RETRY) -le 2 ]
         diff <(ferrymq get SMALL --count all --lines) <(seq 250)
         diff <(ferrymq get Q --count all --lines) <(seq 251 300)
 

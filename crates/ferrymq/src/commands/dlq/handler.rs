@@ -331,8 +331,15 @@ impl Handler {
             let alike = Vec::from_iter(page.iter_mut().filter(|it| it.to.as_ref() == Some(&to)));
             acted = self.act(alike, to).await;
         }
+        // One time for the page, so that its next attempts take one call too.
+        let wait = if self.dry_run {
+            Duration::ZERO
+        } else {
+            table.retry_interval
+        };
+        let due = Instant::now() + wait;
         for attempt in page.iter().filter(|it| it.to.is_none()) {
-            self.report(invocation, table, attempt, pass)?;
+            self.report(invocation, table, (attempt, due), pass)?;
         }
         invocation.output.flush()?;
         acted
@@ -343,18 +350,12 @@ impl Handler {
         &mut self,
         invocation: &mut Invocation,
         table: &HandlerTable,
-        attempt: &Attempt,
+        (attempt, due): (&Attempt, Instant),
         pass: &mut Pass,
     ) -> Result<(), Failure> {
         let (dead, number, action) = (&attempt.dead, attempt.number, attempt.action);
         let (rule, refused) = (&table.rules[number], attempt.result.as_ref().err().copied());
         let tried = attempt.tried.saturating_add(1);
-        let due = Instant::now()
-            + if self.dry_run {
-                Duration::ZERO
-            } else {
-                table.retry_interval
-            };
         let next = if refused.is_none() && (self.dry_run || rule.action == HandlerAction::Discard) {
             // A discarded message comes back only by an operator's undo, which no rule may reverse.
             Attempts {
