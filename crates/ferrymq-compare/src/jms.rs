@@ -7,11 +7,11 @@ use std::time::Duration;
 use ferrymq_launcher::Process;
 
 use crate::Result;
-use crate::measure::settle;
+use crate::measure::{CLEAN_UP_DELAY, settle};
 use crate::plan::{Clients, Name, Options, Part, Workload};
 use crate::results::{Cell, Figures, Results};
 use crate::servers::{JmsServer, Site};
-use crate::system::CpuTimes;
+use crate::system::{CpuTimes, wait_until_quiet};
 
 /// The length of a warm-up, in runs. A JVM needs far longer than the other servers to compile its code.
 const WARM_UP: u32 = 18;
@@ -80,6 +80,9 @@ impl Program {
         self.ask("")?;
         let (before, after) = (before?, after?);
         settle(&[&processes[..], &[own]].concat())?;
+        if matches!(load, JmsLoad::Pipelined { .. }) && server.name.is_ferrymq() {
+            wait_until_quiet(&processes, CLEAN_UP_DELAY, CLEAN_UP_DELAY * 2)?;
+        }
 
         let (messages, seconds) = answer.trim().split_once(' ').unwrap_or_default();
         Ok(after.figures(before, messages.parse()?, seconds.parse()?))
@@ -88,9 +91,9 @@ impl Program {
     fn warm_up(&mut self, server: &JmsServer, options: &Options, part: Part) -> Result<()> {
         let mut loads = loads(options, part);
         loads.retain(|(workload, _)| workload.includes(server.name));
-        // Pipelined sends reach a JVM's thresholds sooner, and would fill the disk.
+        // Pipelined sends reach a JVM's thresholds sooner.
         let runs = match (part, server.name) {
-            (Part::Amqp, _) => WARM_UP / 2,
+            (Part::Amqp, Name::Artemis) => JVM_WARM_UP / 3,
             (_, Name::Artemis) => JVM_WARM_UP,
             _ => WARM_UP,
         };
@@ -130,8 +133,11 @@ pub(crate) fn rates(site: &Site, options: &Options, part: Part, results: &mut Re
     for (workload, load) in loads(options, part) {
         for server in (0..options.runs).flat_map(|_| &servers) {
             let cell = Cell::new(part, workload.key, server.name);
+            // Long enough to include a checkpoint, as with the native protocol.
+            let is_long = part == Part::Amqp && server.name.is_ferrymq();
+            let time = options.length * if is_long { 2 } else { 1 };
             if workload.includes(server.name) && !results.has_failed(&cell) {
-                results.record(cell, program.turn(server, load, options.length));
+                results.record(cell, program.turn(server, load, time));
             }
         }
     }

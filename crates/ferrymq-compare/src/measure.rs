@@ -16,7 +16,7 @@ use crate::{PATIENCE, Result, jms};
 const MESSAGES_MAX: usize = 600_000;
 
 /// FerryMQ starts to reclaim the space of removed messages after 2 s without removals.
-const CLEAN_UP_DELAY: Duration = Duration::from_millis(2400);
+pub(crate) const CLEAN_UP_DELAY: Duration = Duration::from_millis(2400);
 
 const PURGE_PERIOD: Duration = Duration::from_secs(2);
 
