@@ -127,6 +127,15 @@ groups:
           summary: "The replica of {{ $labels.qmgr }} on {{ $labels.replica }} is down or behind. Run ferrymq replica status."
           runbook: docs/reference/alerts.md#ferrymqreplicanotinsync
 
+      # The best copy counts, because a forced switch continues from it. Each is judged by the site that sees more lag.
+      - alert: FerryMQRecoverySiteBehind
+        expr: min by (job, qmgr) (max by (job, qmgr, replica) (ferrymq_site_lag_seconds)) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The recovery site lacks more than 30 s of {{ $labels.qmgr }}. Run ferrymq replica status."
+          runbook: docs/reference/alerts.md#ferrymqrecoverysitebehind
+
       # The second part is for a fault that a node counted before its first scrape.
       - alert: FerryMQReplicaStoreFault
         expr: increase(ferrymq_replica_faults_total[6h]) > 0 or (ferrymq_replica_faults_total > 0 unless ferrymq_replica_faults_total offset 6h)

@@ -261,6 +261,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ferrymq_site_lag_seconds{node="node1",qmgr="QM1",replica="node4"}', values: 0+60x20}
+      - {series: 'ferrymq_site_lag_seconds{node="node1",qmgr="QM1",replica="node5"}', values: 0x20}
+      - {series: 'ferrymq_site_lag_seconds{node="node5",qmgr="QM1",replica="node5"}', values: 0x9 60+60x10}
+    alert_rule_test:
+      - {alertname: FerryMQRecoverySiteBehind, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQRecoverySiteBehind
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1"}
+            exp_annotations: {summary: "The recovery site lacks more than 30 s of QM1. Run ferrymq replica status.", runbook: "docs/reference/alerts.md#ferrymqrecoverysitebehind"}
+
+  - interval: 1m
+    input_series:
       - {series: 'ferrymq_replica_faults_total{node="node1",qmgr="QM1",kind="diverged"}', values: 0x9 1x500}
       - {series: 'ferrymq_replica_faults_total{node="node2",qmgr="QM1",kind="damaged"}', values: _x10 1x500}
     alert_rule_test:

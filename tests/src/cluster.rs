@@ -170,7 +170,8 @@ impl Nodes {
         nodes
     }
 
-    /// Three nodes as `ferrymq init` writes them with these options, open unless they say `--closed`, and not yet started.
+    /// Three nodes as `ferrymq init` writes them with these options, or six with `--recovery-nodes=3`. They are open unless the
+    /// options say `--closed`, and not yet started.
     /// So that no test waits for a redelivery,
     /// a threshold on `ORDERS` replaces the policy.
     ///
@@ -185,11 +186,13 @@ impl Nodes {
         let hosts = format!("--hosts={0},{0},{0}", address());
         let mut init = Command::new(binary());
         init.args(["init", &hosts, &format!("--port={first}")]);
+        let has_sites = options.contains(&"--recovery-nodes=3");
+        init.args(has_sites.then(|| hosts.replace("--", "--recovery-")));
         init.args((!options.contains(&"--closed")).then_some("--open"));
         let written = init.args(options).arg(this.directory.path()).output();
         check(&written.expect("run init"), 0);
         let threshold = "DEFINE QLOCAL(ORDERS.BACKOUT) REPLACE\nALTER QLOCAL(ORDERS) BOTHRESH(3) BOQNAME(ORDERS.BACKOUT)\n*";
-        for (number, port) in (1..=3).zip(first..) {
+        for (number, port) in (1..=if has_sites { 6 } else { 3 }).zip(first..) {
             let mut node = Node::new(number, None);
             node.mq.set_port(port);
             node.amqp.set_port(port + 5671 - 1414);

@@ -6,6 +6,7 @@ mod authority;
 mod cluster_backup;
 mod comparison;
 mod conditions;
+mod encryption;
 mod footprint;
 mod growth;
 mod java;
@@ -14,6 +15,7 @@ mod limits;
 mod load;
 mod order;
 mod replication;
+mod site;
 mod sizing;
 mod slow_disks;
 mod tls;
@@ -121,6 +123,8 @@ const PARTS: &[(&str, Part)] = &[
     ("slow-rows", conditions::slow_rows),
     ("greedy", conditions::greedy),
     ("burst", conditions::burst),
+    ("site", site::measure),
+    ("encryption", encryption::measure),
     ("journal", journal::measure),
     ("uniform", uniform::measure),
     ("costs", sizing::costs),

@@ -38,7 +38,7 @@ const COMMANDS: &[(&str, &str)] = &[
         "demo",
         "build and demonstrate a three-node cluster [--keep]; demo deadletter: redelivery and \
          dead letters; demo console: a cluster to explore in a browser; demo scale: a uniform \
-         cluster grows and shrinks under load; [--binary FILE] builds nothing",
+         cluster grows and shrinks under load; demo site: a recovery site takes over; [--binary FILE] builds nothing",
     ),
     (
         "test",
@@ -167,6 +167,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options> {
             ("demo", "deadletter") => options.story = demo::Story::DeadLetters,
             ("demo", "console") => options.story = demo::Story::Console,
             ("demo", "scale") => options.story = demo::Story::Scale,
+            ("demo", "site") => options.story = demo::Story::Site,
             ("sim", "--release") => options.release = true,
             ("sim", "--storage") => options.storage = true,
             ("sim", "--properties") => options.properties = true,

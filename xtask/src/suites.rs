@@ -63,8 +63,8 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
         "binary(nodes) & test(/^replication::/) - test(/::(failover|slow_disks)::/)",
     ),
     (
-        "older releases and file encodings",
-        "test(/^operating::(compatibility|files)::/)",
+        "older releases, file encodings and encryption",
+        "test(/^operating::(compatibility|encryption|files)::/)",
     ),
     (
         "the longer Python and REST files",

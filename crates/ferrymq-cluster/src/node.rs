@@ -3,6 +3,7 @@
 mod description;
 pub mod health;
 mod hosting;
+mod keys;
 mod monitor;
 mod recheck;
 

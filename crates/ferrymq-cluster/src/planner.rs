@@ -1,15 +1,16 @@
 //! Chooses nodes for replicas and active roles. It does no I/O, and the same layout always gives the same plan.
 //!
+//! Each site is filled by itself, and only the active one has active roles.
 //! Zones come first: the replicas of a queue manager are in as many zones as possible. Within that, nodes get equal numbers.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A node, as the planner sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Site {
+pub struct Node {
     /// Without one, the node is a zone of its own.
     pub zone: Option<String>,
     /// Whether it is reachable and not drained.
@@ -28,7 +29,9 @@ pub struct Placed {
 /// The nodes and queue managers of a cluster, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Layout {
-    pub sites: BTreeMap<String, Site>,
+    pub nodes: BTreeMap<String, Node>,
+    /// The nodes outside the active site.
+    pub remote: BTreeSet<String>,
     pub queue_managers: BTreeMap<String, Placed>,
 }
 
@@ -67,33 +70,66 @@ impl Layout {
 
     /// Whether a node takes new replicas and active roles.
     pub fn accepts(&self, node: &str) -> bool {
-        self.sites.get(node).is_some_and(|site| site.accepts)
+        self.nodes.get(node).is_some_and(|node| node.accepts)
     }
 
-    fn candidates<'a>(&'a self, taken: &'a [String]) -> impl Iterator<Item = &'a String> {
-        let all = self.sites.keys();
+    fn may_lead(&self, node: &str) -> bool {
+        self.accepts(node) && !self.remote.contains(node)
+    }
+
+    /// The free nodes of one site.
+    fn candidates<'a>(
+        &'a self,
+        taken: &'a [String],
+        is_remote: bool,
+    ) -> impl Iterator<Item = &'a String> {
+        let all = self
+            .nodes
+            .keys()
+            .filter(move |node| self.remote.contains(*node) == is_remote);
         all.filter(move |node| self.accepts(node) && !taken.contains(node))
+    }
+
+    /// Those of `nodes` that are in the active site, and the others.
+    pub fn by_site(&self, nodes: &[String]) -> (Vec<String>, Vec<String>) {
+        nodes
+            .iter()
+            .cloned()
+            .partition(|node| !self.remote.contains(node))
     }
 
     /// How many of `others` fail together with `node`.
     fn neighbours(&self, node: &str, others: &[String]) -> usize {
-        let zone = |node: &str| self.sites.get(node)?.zone.as_deref();
+        let zone = |node: &str| self.nodes.get(node)?.zone.as_deref();
         let own = zone(node);
         let same = |other: &&String| own.is_some() && zone(other) == own;
         others.iter().filter(same).count()
     }
 
-    /// Adds nodes to `kept` until there are `needed`. If none is kept, the first one is to be active.
+    /// Chooses `needed` nodes in the active site and, as far as it has them, as many in the other. The first of `kept` are among
+    /// them. If none is kept, the first one is to be active.
     pub fn choose(&self, kept: &[String], needed: usize) -> Result<Vec<String>, Shortage> {
+        let (near, far) = self.by_site(kept);
+        let available = needed.min(far.len() + self.candidates(&far, true).count());
+        let odd = available.saturating_sub(usize::from(available.is_multiple_of(2)));
+        Ok([self.fill(near, needed, false)?, self.fill(far, odd, true)?].concat())
+    }
+
+    fn fill(
+        &self,
+        mut nodes: Vec<String>,
+        needed: usize,
+        is_remote: bool,
+    ) -> Result<Vec<String>, Shortage> {
         let (copies, actives) = (self.copies(), self.actives());
-        let mut nodes = kept.to_vec();
+        nodes.truncate(needed);
         while nodes.len() < needed {
             let is_active = nodes.is_empty();
             let cost = |node: &&String| {
                 let leads = if is_active { on(&actives, node) } else { 0 };
                 (self.neighbours(node, &nodes), leads, on(&copies, node))
             };
-            let next = self.candidates(&nodes).min_by_key(cost).cloned();
+            let next = self.candidates(&nodes, is_remote).min_by_key(cost).cloned();
             let available = nodes.len();
             nodes.push(next.ok_or(Shortage { needed, available })?);
         }
@@ -103,11 +139,14 @@ impl Layout {
     /// The nodes of a queue manager with another in place of `node`. The layout changes, so that the next choice counts this one.
     pub fn replace(&mut self, name: &str, node: &str) -> Result<Vec<String>, Shortage> {
         let before = self.queue_managers.get(name).map(|q| q.nodes.clone());
-        let before = before.unwrap_or_default();
-        let kept = Vec::from_iter(before.iter().filter(|other| *other != node).cloned());
+        let (mut near, mut far) = self.by_site(&before.unwrap_or_default());
+        let is_remote = self.remote.contains(node);
+        let site = if is_remote { &mut far } else { &mut near };
+        let kept = Vec::from_iter(site.iter().filter(|other| *other != node).cloned());
         let mut without = self.clone();
-        without.sites.remove(node);
-        let nodes = without.choose(&kept, before.len())?;
+        without.nodes.remove(node);
+        *site = without.fill(kept, site.len(), is_remote)?;
+        let nodes = [near, far].concat();
         self.set_nodes(name, nodes.clone());
         Ok(nodes)
     }
@@ -115,7 +154,10 @@ impl Layout {
     fn set_nodes(&mut self, name: &str, nodes: Vec<String>) {
         if let Some(placed) = self.queue_managers.get_mut(name) {
             if placed.active.as_ref().is_some_and(|a| !nodes.contains(a)) {
-                placed.active = nodes.first().cloned();
+                placed.active = nodes
+                    .iter()
+                    .find(|node| !self.remote.contains(*node))
+                    .cloned();
             }
             placed.nodes = nodes;
         }
@@ -143,7 +185,7 @@ impl Layout {
         for from in &placed.nodes {
             let kept = Vec::from_iter(placed.nodes.iter().filter(|node| *node != from).cloned());
             let now = (self.neighbours(from, &kept), on(copies, from));
-            for to in self.candidates(&placed.nodes) {
+            for to in self.candidates(&placed.nodes, self.remote.contains(from)) {
                 let then = (self.neighbours(to, &kept), on(copies, to) + 1);
                 // Among equal gains a standby moves, which interrupts no application.
                 let is_standby = placed.active.as_ref() != Some(from);
@@ -164,8 +206,8 @@ impl Layout {
     pub fn balance_actives(&mut self) {
         let mut vacated = Vec::new();
         for (name, placed) in self.queue_managers.iter().filter(|(_, q)| q.is_movable) {
-            if !placed.active.as_ref().is_some_and(|a| self.accepts(a))
-                && let Some(node) = placed.nodes.iter().find(|node| self.accepts(node))
+            if !placed.active.as_ref().is_some_and(|a| self.may_lead(a))
+                && let Some(node) = placed.nodes.iter().find(|node| self.may_lead(node))
             {
                 vacated.push((name.clone(), node.clone()));
             }
@@ -201,7 +243,7 @@ impl Layout {
             }
             let leads = |q: &Placed| q.is_movable && q.active.as_deref() == Some(node);
             for (name, placed) in self.queue_managers.iter().filter(|(_, q)| leads(q)) {
-                for next in placed.nodes.iter().filter(|next| self.accepts(next)) {
+                for next in placed.nodes.iter().filter(|next| self.may_lead(next)) {
                     chains.entry(next).or_insert_with(|| {
                         pending.push_back(next);
                         [chain.as_slice(), &[(name.clone(), next.clone())]].concat()

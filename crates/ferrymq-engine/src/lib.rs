@@ -57,4 +57,5 @@ pub use topics::{
     TEMPORARY_TOPIC_PREFIX, hears_cluster, is_temporary_topic, jms_subscription_name,
     lacks_receiver, spans_cluster,
 };
+pub use transactions::prepared_branch;
 pub use work::count_work;

@@ -41,8 +41,8 @@ impl Link {
     }
 
     /// Limits each direction of each connection. The relay buffers the rest, as a proxy does.
-    pub fn set_bytes_per_second(&self, rate: u32) {
-        self.state().bytes_per_second = Some(rate);
+    pub fn set_bytes_per_second(&self, rate: impl Into<Option<u32>>) {
+        self.state().bytes_per_second = rate.into();
     }
 
     /// Ends all connections and refuses new ones. The result receives a value for each refusal.

@@ -1,5 +1,6 @@
 //! What the metadata of a node is opened with.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt;
 use std::future::Future;
@@ -61,6 +62,8 @@ pub struct MetadataConfig {
     /// Every node of the cluster as configured, this one among them. What counts later is the replicated membership; this list says
     /// whom to ask before a cluster is made, and who the members of a new cluster are.
     pub members: Vec<Member>,
+    /// The sites of those members by id, for a new cluster. Default: all are in the main site.
+    pub sites: BTreeMap<u64, String>,
     /// Whether this node makes the cluster if it is part of none. Default false. A node that is alone does so anyhow.
     pub bootstrap: bool,
     /// Where the node's identity and its snapshots are. Made if it does not exist.
@@ -102,6 +105,7 @@ impl MetadataConfig {
             cluster: cluster.into(),
             node,
             members,
+            sites: BTreeMap::new(),
             bootstrap: false,
             directory,
             election_timeout: Duration::from_secs(1),

@@ -2,6 +2,7 @@
 //!
 //! One log entry in a new term holds the new membership, so an interrupted recovery has either happened or not. The other nodes stay
 //! in it as excluded learners: they keep their names for `--replace`, and their old directories are told that they were removed.
+//! In a forced switch, the other nodes of its own site stay ordinary learners, and vote once they have caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use tokio::time::timeout;
 use ferrymq_proto::raft_v1 as wire;
 use ferrymq_raft::consensus::is_majority;
 use ferrymq_store::RecordLog;
-use ferrymq_types::Timestamp;
+use ferrymq_types::{QueueManagerName, Timestamp};
 
 use crate::config::{Member, MetadataConfig, PeerNetwork};
 use crate::error::OpenError;
@@ -31,12 +32,14 @@ use ferrymq_store::with_cause;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// What a forced recovery may do.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct RecoveryOptions {
     /// Whether to recover. Default false: only compare the copies.
     pub is_confirmed: bool,
     /// Whether to continue although a reachable node has later definitions. Default false.
     pub discards_later_data: bool,
+    /// The site of this node, if only the nodes outside it are to be excluded.
+    pub site: Option<String>,
 }
 
 /// The copy of the definitions that a forced recovery continues from.
@@ -46,8 +49,12 @@ pub struct ForcedRecovery {
     pub last_index: u64,
     /// When its newest definition was made or altered, by the proposer's clock.
     pub last_change: Option<Timestamp>,
-    /// The other nodes, which have to join again.
+    /// The other nodes.
     pub others: Vec<PeerCopy>,
+    /// Those of them that stay in the cluster. The rest have to join again.
+    pub kept: Vec<Member>,
+    /// The `REPLICAS` of each queue manager that is left without a single copy on a remaining node.
+    pub replicas: BTreeMap<QueueManagerName, Vec<String>>,
 }
 
 /// Another node's copy of the definitions.
@@ -77,6 +84,9 @@ pub enum ForcedRecoveryError {
         "{0} is running, and this node was removed from its cluster; join again with `ferrymq cluster token`"
     )]
     Removed(String),
+    /// This node is in another site than the one that is to continue.
+    #[error("this node is in site {0}; run the command on a node of the site that is to continue")]
+    OtherSite(String),
     /// These nodes, with this one, are a majority.
     #[error(
         "a majority of the voting nodes is available ({}), so no forced recovery is needed; start this node. \
@@ -124,13 +134,14 @@ pub async fn force_recovery<L: RecordLog>(
     let opened = spawn_blocking(move || Opened::open(&config, log, state)).await;
     let mut opened = opened.map_err(raft_error)??;
     let peers = Peers::new(opened.identity, network);
-    let mut result = recover(&mut opened.storage, &peers, options).await;
+    let mut result = recover(&mut opened.storage, &peers, &options).await;
     if options.is_confirmed && result.is_ok() {
         opened.voter.trust();
-        let finished = opened
-            .divergence
-            .clear()
-            .and_then(|()| peers.identity.renew());
+        let finished = opened.divergence.clear().and_then(|()| match options.site {
+            // The nodes that stay know this directory.
+            Some(_) => Ok(()),
+            None => peers.identity.renew(),
+        });
         result = finished.map_err(Into::into).and(result);
     }
     opened.storage.thread.stop().await;
@@ -144,7 +155,7 @@ fn raft_error(error: impl std::error::Error) -> OpenError {
 async fn recover(
     storage: &mut OpenedStorage,
     peers: &Peers,
-    options: RecoveryOptions,
+    options: &RecoveryOptions,
 ) -> Result<ForcedRecovery, ForcedRecoveryError> {
     let own = peers.identity.node;
     // As at a start: in a backup or after a crash, log, snapshot and rows may end at different entries.
@@ -156,6 +167,10 @@ async fn recover(
     let (Some(last), Some(survivor)) = (last, membership.get_node(&own)) else {
         return Err(ForcedRecoveryError::NoDefinitions);
     };
+    let site = options.site.as_deref();
+    if site.is_some_and(|site| site != survivor.site()) {
+        return Err(ForcedRecoveryError::OtherSite(survivor.site().to_owned()));
+    }
 
     let others = membership.nodes().filter(|(id, _)| **id != own);
     let answers = join_all(others.map(|(id, node)| async move {
@@ -170,7 +185,27 @@ async fn recover(
         .iter()
         .filter_map(|(name, answer)| Some((name, answer.as_ref().ok()?)))
         .collect();
-    check_no_majority((own, survivor), membership, &reached)?;
+    let is_later = |id| reached.iter().any(|(_, it)| it.id == id && it.last > last);
+    let stays = |(id, node): &(&u64, &PeerNode)| {
+        **id != own && site == Some(node.site()) && !node.is_excluded() && !is_later(**id)
+    };
+    let kept = membership
+        .nodes()
+        .filter(stays)
+        .map(|(id, node)| node.member(*id));
+    let kept = Vec::from_iter(kept);
+    let is_kept = |id: u64| id == own || kept.iter().any(|it| it.id == id);
+    let mut excluded = membership
+        .nodes()
+        .filter(|(id, _)| !is_kept(**id))
+        .peekable();
+    // A repetition completes an interrupted recovery.
+    let is_repetition = excluded.peek().is_some()
+        && excluded.all(|(_, node)| node.is_excluded())
+        && membership.voter_ids().eq([own]);
+    if !is_repetition {
+        check_no_majority((own, survivor), membership, &reached)?;
+    }
     if let Some((node, latest)) = reached.iter().max_by_key(|(_, answer)| answer.last)
         && latest.last > last
         && !options.discards_later_data
@@ -188,7 +223,12 @@ async fn recover(
         let term = terms.fold(last.leader_id.term, u64::max).saturating_add(1);
         let entry = Entry {
             log_id: LogId::new_term_index(term, last.index.saturating_add(1)),
-            payload: EntryPayload::Membership(only_voter(own, membership)?),
+            payload: EntryPayload::Membership(only_voter(
+                own,
+                site.is_some(),
+                is_kept,
+                membership,
+            )?),
         };
         let log = &mut storage.log;
         log.save_vote(&Vote::new(term, own))
@@ -202,6 +242,10 @@ async fn recover(
         .queue_managers
         .values()
         .flat_map(|q| q.changes.values());
+    let all = definitions.queue_managers.iter();
+    let replicas = all.filter(|(_, it)| it.attributes.is_replicated() || !is_kept(it.node));
+    let replicas = replicas.map(|(name, it)| (name.clone(), it.attributes.replicas().to_vec()));
+    let replicas = replicas.collect();
     let others = answers.into_iter().map(|(node, answer)| PeerCopy {
         node,
         is_later: answer.as_ref().is_ok_and(|answer| answer.last > last),
@@ -213,6 +257,8 @@ async fn recover(
             .max_by_key(|change| change.index)
             .map(|change| change.time),
         others: others.collect(),
+        kept,
+        replicas,
     })
 }
 
@@ -255,11 +301,6 @@ fn check_no_majority(
     membership: &StoredMembership,
     reached: &[(&String, &Answer)],
 ) -> Result<(), ForcedRecoveryError> {
-    let mut others = membership.nodes().filter(|(id, _)| **id != own).peekable();
-    if others.peek().is_some() && others.all(|(_, node)| node.is_excluded()) {
-        // A repetition, which completes an interrupted recovery.
-        return Ok(());
-    }
     let ids = reached.iter().map(|(_, answer)| answer.id);
     let available: BTreeSet<u64> = ids.chain([own]).collect();
     let sets = membership.membership().get_joint_config();
@@ -277,15 +318,22 @@ fn check_no_majority(
     Ok(())
 }
 
-fn only_voter(own: u64, before: &StoredMembership) -> Result<Membership<u64, PeerNode>, OpenError> {
+fn only_voter(
+    own: u64,
+    keeps_instance: bool,
+    is_kept: impl Fn(u64) -> bool,
+    before: &StoredMembership,
+) -> Result<Membership<u64, PeerNode>, OpenError> {
     let nodes = before.nodes().map(|(id, node)| {
         let node = if *id == own {
-            // The directory gets a new instance, which the nodes that join learn when they first meet it.
+            // The nodes that join learn a new instance when they first meet it.
             PeerNode {
-                instance: None,
+                instance: node.instance.filter(|_| keeps_instance),
                 stays_learner: false,
                 ..node.clone()
             }
+        } else if is_kept(*id) {
+            node.clone()
         } else {
             node.excluded()
         };

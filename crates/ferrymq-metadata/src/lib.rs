@@ -23,6 +23,7 @@ mod peers;
 mod placements;
 mod preconditions;
 mod shortage;
+mod sites;
 mod state;
 mod storage;
 mod store;
@@ -56,8 +57,10 @@ pub use node::service::{PeerServer, PeerService};
 pub use node::status::{ClusterStatus, MemberStatus, Role};
 pub use placements::Placements;
 pub use preconditions::Preconditions;
+pub use sites::Sites;
 pub use state::AppliedDefinitions;
 pub use store::{StateBatch, StateStore, VisitRow};
+pub use types::MAIN_SITE;
 pub use users::{UserAccount, Users};
 
 /// The crash points of this crate, for `ferrymq_store::register_crash_points`.

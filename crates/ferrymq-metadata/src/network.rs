@@ -273,7 +273,13 @@ impl NetStreamAppend<TypeConfig> for Connection {
             let Some(request) = input.next().await.filter(|_| self.is_heartbeat_due()) else {
                 return Ok(stream::empty().boxed());
             };
-            let result = self.heartbeat(request, option.hard_ttl()).await;
+            // A learner may be in another site, further away than one interval.
+            let time = if self.network.peers.is_learner(self.member.id) {
+                self.network.learner_interval
+            } else {
+                option.hard_ttl()
+            };
+            let result = self.heartbeat(request, time).await;
             Ok(stream::iter([result.map_err(unreachable)]).boxed())
         }
         .boxed()

@@ -12,15 +12,22 @@ pub(crate) const CHANGED: &str = "placement-changed";
 /// The outcome of a change whose condition did not hold.
 pub(crate) const UNCHANGED: &str = "placement-unchanged";
 
-/// The nodes' zones and addresses, the queue managers that commands have created, closed or deleted, and the homes of names.
+/// The nodes' zones and addresses, the queue managers that commands have created, closed or deleted, the homes of names, and the ids of keys.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Placements {
     pub(crate) queue_managers: BTreeMap<QueueManagerId, pb::QueueManagerPlacement>,
     pub(crate) nodes: BTreeMap<u64, pb::NodePlacement>,
     pub(crate) homes: BTreeMap<ClusterName, Arc<HomeTable>>,
+    pub(crate) keys: pb::KeyUse,
 }
 
 impl Placements {
+    /// The ids of the keys that every node needs. The last one encrypts new messages.
+    #[must_use]
+    pub fn keys(&self) -> &[String] {
+        &self.keys.ids
+    }
+
     /// The homes of a uniform cluster.
     #[must_use]
     pub fn homes(&self, cluster: &ClusterName) -> Arc<HomeTable> {

@@ -54,12 +54,30 @@ pub(crate) struct PeerNode {
     pub(crate) instance: Option<Instance>,
     /// It follows and never votes.
     pub(crate) stays_learner: bool,
+    /// As [`stored_site`] gives it. It never changes.
+    pub(crate) site: String,
+}
+
+/// The site of a node that names none.
+pub const MAIN_SITE: &str = "main";
+
+/// The main site is stored as no name, so a cluster with one site has the data of earlier releases.
+pub(crate) fn stored_site(name: &str) -> String {
+    if name == MAIN_SITE { "" } else { name }.to_owned()
 }
 
 /// No data directory has this instance.
 const EXCLUDED: Instance = [0; 16];
 
 impl PeerNode {
+    pub(crate) fn site(&self) -> &str {
+        if self.site.is_empty() {
+            MAIN_SITE
+        } else {
+            &self.site
+        }
+    }
+
     /// This node after a forced recovery on another. It stays listed until it is replaced or removed, and is never contacted.
     pub(crate) fn excluded(&self) -> Self {
         Self {
@@ -141,6 +159,7 @@ impl ferrymq_raft::Node for PeerNode {
                 .map(|i| Bytes::copy_from_slice(&i))
                 .unwrap_or_default(),
             stays_learner: self.stays_learner,
+            site: self.site.clone(),
         }
     }
 
@@ -155,6 +174,7 @@ impl ferrymq_raft::Node for PeerNode {
             certificate: node.certificate,
             instance,
             stays_learner: node.stays_learner,
+            site: node.site,
         };
         Ok((node.id, peer))
     }

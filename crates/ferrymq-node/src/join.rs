@@ -86,6 +86,7 @@ pub fn init(config: &NodeConfig, address: Option<String>) -> Result<Joined, RunE
         name: config.node.name.clone(),
         address: address.to_string(),
         stays_learner: false,
+        site: config.site().to_owned(),
     };
     let certificate = subject_pattern(identity.certificate()).map_err(RunError::Config)?;
     let cluster = config.cluster.name.clone();
@@ -143,6 +144,7 @@ pub async fn join(
         name: config.node.name.clone(),
         address: address.to_string(),
         stays_learner: options.stays_learner,
+        site: config.site().to_owned(),
     };
     let directory = metadata_directory(config);
     let joined = ferrymq_metadata::join(&directory, &token, newcomer, connection.channel()).await;

@@ -10,7 +10,7 @@ mod services;
 mod tests;
 pub mod web;
 
-pub use forced_recovery::recover_definitions;
+pub use forced_recovery::{Recovered, SiteCopies, recover_definitions};
 pub use join::{JoinOptions, init, is_new_node, join};
 pub use run::{Ready, check, run};
 

@@ -1,5 +1,6 @@
 //! From a configuration to a running node, and back.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +15,13 @@ use ferrymq_admin::services::cluster::ClusterService;
 use ferrymq_admin::services::diagnostics::DiagnosticsService;
 use ferrymq_admin::services::dlq::DlqService;
 use ferrymq_admin::services::dlq::relay::RelayService;
+use ferrymq_admin::services::keys::KeysService;
 use ferrymq_admin::services::member::MemberService;
 use ferrymq_admin::services::monitor::MonitorService;
 use ferrymq_admin::services::placement::PlacementService;
 use ferrymq_admin::services::plans::PlansService;
 use ferrymq_admin::services::replication::ReplicationService;
+use ferrymq_admin::services::site_recovery;
 use ferrymq_admin::services::upgrades::UpgradesService;
 use ferrymq_admin::services::xa::XaService;
 use ferrymq_authority::PeerPattern;
@@ -43,6 +46,7 @@ use ferrymq_runtime::connections::{Connections, certificates};
 use ferrymq_runtime::data_directory::{self, metadata_directory};
 use ferrymq_runtime::data_permissions;
 use ferrymq_runtime::descriptors;
+use ferrymq_runtime::encryption::Keys;
 use ferrymq_runtime::error::RunError;
 use ferrymq_runtime::host::Host;
 use ferrymq_runtime::metadata_store;
@@ -100,6 +104,7 @@ pub fn check(config: &NodeConfig) -> Result<Vec<String>, RunError> {
     Security::check(config).map_err(RunError::Config)?;
     let mut warnings = certificates::check(config, joined.as_ref())?;
     warnings.extend(data_directory::check_without_writing(config)?);
+    warnings.extend(Keys::new(config.storage.key_file.clone()).problem());
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
     let amqp = config.listen.amqp.map(|it| ("listen.amqp", it));
     for (key, address) in [Some(("listen.mq", config.listen.mq)), peer, amqp]
@@ -305,6 +310,9 @@ pub(crate) async fn assemble(
     };
     let (first_roles, new_roles) = mpsc::unbounded_channel();
     let replication = Arc::new(Replication::new(queue_managers.clone(), first_roles));
+    if host.config().is_without_other_site {
+        replication.start_without_other_site();
+    }
     let node = Node::start(security, replication.clone());
     host.tasks().spawn(balancing::run(replication));
     let server = Arc::new(CommandServer::new(node.clone()));
@@ -315,6 +323,7 @@ pub(crate) async fn assemble(
         .spawn(autoconfig::follow_roles(server.clone(), new_roles));
     host.tasks()
         .spawn(commands::receivers::maintain(server.clone()));
+    host.tasks().spawn(site_recovery::run(server.clone()));
     // An older release must not start at all: it could build a new replica, take over, and drop the newer fields.
     host.tasks().clone().spawn(async move {
         follow_command_version(&host, move |to| definitions_log.raise_revision(to)).await;
@@ -443,8 +452,12 @@ pub(crate) fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> Me
     // The first of the configured nodes makes the cluster, once.
     let first = members.iter().map(|m| m.id).min();
     let bootstrap = !has_joined && first == Some(config.node_id());
+    let peers = config.cluster.peers.iter();
+    let mut sites = BTreeMap::from_iter(peers.filter_map(|it| Some((it.id, it.site.clone()?))));
+    sites.insert(config.node_id(), config.site().to_owned());
     MetadataConfig {
         bootstrap,
+        sites,
         election_timeout: config.cluster.election_timeout.0,
         // Long enough for an election and its repetition.
         propose_timeout: config
@@ -485,6 +498,13 @@ async fn serve(
     on_ready: impl FnOnce(),
 ) -> Result<(), RunError> {
     let host = node.host();
+    let (config, sites) = (host.config(), host.metadata().sites());
+    if let Some(site) = sites.of(config.node_id()).filter(|it| *it != config.site()) {
+        return Err(RunError::Config(format!(
+            "placement.site is {:?}, but this node joined site {site:?}; set it back, or replace the node with a new one",
+            config.site()
+        )));
+    }
     data_directory::end_first_start(&host.config().node.data_dir)
         .map_err(|error| RunError::metadata(&error))?;
     let (relays, receipts) = (Relays::new(node.replication()), Arc::default());
@@ -621,6 +641,7 @@ async fn mq_routes(
     let admin = AdminService::new(server.clone(), Callers::Administrators);
     let routes = with_administration(application_routes(security, replication, receipts), &admin)
         .add_service(ChannelService::server(security, replication))
+        .add_service(KeysService::server(&admin))
         .add_service(UpgradesService::server(&admin))
         .add_service(ClusterServer::new(ClusterService(admin)));
     let routes = security::guard(security, routes)

@@ -99,7 +99,7 @@ pub use queue_manager::attributes::{
     queue_manager_attribute, queue_manager_attributes, queue_manager_no_effect,
 };
 pub use queue_manager::backout_sources::Referrers;
-pub use queue_manager::replicas::{REPLICAS, REPLICAS_MAX};
+pub use queue_manager::replicas::REPLICAS;
 pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes, UNICLUS, changed_keys};
 pub use redelivery::{BUILT_IN, EffectiveField, Redelivery, effective_redelivery, redelivery_of};
 pub use resolve::{ClusterTarget, PUBLICATIONS, Place, Resolution, Target};

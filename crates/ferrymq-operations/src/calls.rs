@@ -121,6 +121,13 @@ calls! {
 }
 
 calls! {
+    keys_client::KeysClient:
+    list_keys(ListKeysRequest) -> pb::ListKeysResponse;
+    use_key(UseKeyRequest) -> pb::UseKeyResponse;
+    retire_key(RetireKeyRequest) -> pb::RetireKeyResponse;
+}
+
+calls! {
     placement_client::PlacementClient:
     list_placement(ListPlacementRequest) -> pb::ListPlacementResponse;
     add_queue_manager(AddQueueManagerRequest) -> pb::AddQueueManagerResponse;
@@ -128,6 +135,7 @@ calls! {
     delete_queue_manager(DeleteQueueManagerRequest) -> pb::DeleteQueueManagerResponse;
     plan_balance(PlanBalanceRequest) -> pb::PlanBalanceResponse;
     drain_node(DrainNodeRequest) -> pb::DrainNodeResponse;
+    switch_site(SwitchSiteRequest) -> pb::SwitchSiteResponse;
 }
 
 calls! {

@@ -293,6 +293,17 @@ impl Survey {
             )
             .ended_by("ferrymq cluster balance")
         });
-        single.into_iter().chain(crowded)
+        let has_sites = |set: &&pb::ReplicaSet| set.replicas.iter().any(|it| !it.site.is_empty());
+        let sets = self.replicas.iter().filter(has_sites);
+        let in_one_site =
+            sets.filter(|set| set.replicas.array_windows().all(|[a, b]| a.site == b.site));
+        let unprotected = in_one_site.map(|set| {
+            let (name, copies) = (&set.queue_manager, set.replicas.len());
+            let title = format!("{name} has no copy in the other site");
+            problem("single-copy", Severity::Risk, title)
+                .because("its messages are lost with its site", "")
+                .ended_by(format!("ferrymq qmgr move {name} --replicas {copies}"))
+        });
+        single.into_iter().chain(crowded).chain(unprotected)
     }
 }

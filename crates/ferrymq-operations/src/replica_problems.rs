@@ -47,7 +47,19 @@ pub fn replica_problems(sets: &[ReplicaSet], copies: &Copies) -> Vec<Problem> {
 }
 
 fn of_set(set: &ReplicaSet, copies: &[StoredCopy]) -> Vec<Problem> {
-    let (name, nodes) = (&set.queue_manager, set.configured_nodes.join(", "));
+    let is_recovery = |node: &&String| {
+        set.replicas
+            .iter()
+            .any(|it| it.node == **node && it.is_recovery())
+    };
+    let nodes = set
+        .configured_nodes
+        .iter()
+        .filter(|node| !is_recovery(node));
+    let (name, nodes) = (
+        &set.queue_manager,
+        Vec::from_iter(nodes.cloned()).join(", "),
+    );
     let on = |kind, node: &str, title| Problem {
         queue_manager: name.clone(),
         node: node.to_owned(),
@@ -71,10 +83,18 @@ fn of_set(set: &ReplicaSet, copies: &[StoredCopy]) -> Vec<Problem> {
     let with_problem = set.replicas.iter().filter(|it| !it.problem.is_empty());
     if set.active_node.is_empty() {
         let down = on("down", "", format!("{name} has no active replica"));
-        let down = down.because(
-            format!("it needs a majority of {nodes}"),
-            "Start those nodes, or repair the network",
-        );
+        let remedy = match set
+            .replicas
+            .iter()
+            .find(|it| it.is_recovery() && it.connected)
+        {
+            Some(copy) => format!(
+                "Start those nodes, or repair the network. If their site is lost, see `ferrymq cluster recover --site {}`",
+                copy.site
+            ),
+            None => "Start those nodes, or repair the network".to_owned(),
+        };
+        let down = down.because(format!("it needs a majority of {nodes}"), remedy);
         // A majority may be up, and wait because one of them is in recovery.
         let running = with_problem.filter(|it| it.connected).map(impaired);
         return [down].into_iter().chain(running).collect();
@@ -85,6 +105,19 @@ fn of_set(set: &ReplicaSet, copies: &[StoredCopy]) -> Vec<Problem> {
             "" => "it is not connected",
             problem => problem,
         };
+        if it.is_recovery() {
+            let title = format!(
+                "The recovery copy of {name} on {} is {} s behind",
+                it.node,
+                it.lag_ms / 1000
+            );
+            let lagging = on("replica", &it.node, title);
+            return Problem {
+                severity: Severity::Warning.word().to_owned(),
+                ..lagging
+            }
+            .because(cause, "");
+        }
         let title = format!("The replica of {name} on {} is not in sync", it.node);
         on("replica", &it.node, title).because(cause, "")
     });

@@ -16,6 +16,7 @@ pub mod preconditions;
 pub mod problems;
 mod properties;
 mod refusal;
+mod replica_set;
 mod rows;
 pub mod slow_disk;
 pub mod status;

@@ -36,4 +36,7 @@ pub trait Transport: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// The status to refuse it with.
     async fn admit(&self, headers: &MetadataMap, extensions: &Extensions) -> Result<(), Status>;
+
+    /// Waits until this node has the definitions that a batch's note depends on; without a note, all that exist now.
+    async fn definitions_for(&self, _note: Option<&[u8]>) {}
 }

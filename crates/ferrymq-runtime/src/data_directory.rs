@@ -22,6 +22,9 @@ pub const NEW_NODE: &str = "new-node";
 /// Exists in the metadata directory of a node that was removed from its cluster.
 pub const REMOVED: &str = "removed";
 
+/// In the metadata directory of the node that has forced a switch of sites, until the queue managers have followed.
+pub const SITE_RECOVERY: &str = "site-recovery";
+
 /// Why a node must not start with this data directory.
 pub(crate) fn incomplete(data_dir: &Path) -> Option<Finding> {
     let mut stores = std::fs::read_dir(data_dir.join("qmgrs"))

@@ -53,6 +53,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tracing::error;
 
 use crate::answers::Answers;
+use crate::encryption::Keys;
 use crate::memory::Room;
 use handle::{AnswerTo, Asking, CopyStore, Job, Permit, QueueManagerHandle, stopping};
 
@@ -105,6 +106,7 @@ pub struct Parts {
     pub note: Note,
     /// Where non-persistent messages are that do not fit in memory.
     pub(crate) spill: Arc<Spill>,
+    pub keys: Arc<Keys>,
     pub room: Arc<Room>,
 }
 
@@ -136,7 +138,11 @@ pub fn start(
     let (jobs, jobs_receiver) = mpsc::unbounded_channel();
     let (objects, objects_receiver) = watch::channel(parts.objects.clone());
     let (ended, end) = oneshot::channel();
-    let reader = MessageReader::new(parts.spill.clone(), parts.clock.shifts.clone());
+    let reader = MessageReader::new(
+        parts.spill.clone(),
+        parts.clock.shifts.clone(),
+        parts.keys.clone(),
+    );
     let handle = QueueManagerHandle::new(
         parts.name.clone(),
         jobs.clone(),
@@ -538,7 +544,12 @@ impl EngineThread {
     fn perform(&mut self, effects: &mut Vec<Effect>) {
         for effect in effects.drain(..) {
             match effect {
-                Effect::Write(write_set) => self.write_sets.push(write_set),
+                Effect::Write(mut write_set) => {
+                    if let Some(sealer) = self.parts.keys.sealer() {
+                        sealer.seal_messages(&mut write_set);
+                    }
+                    self.write_sets.push(write_set);
+                }
                 Effect::Reply { id, after, reply } => {
                     match &reply {
                         Ok(Reply::GotMany(all)) => self.polling.count(all.len(), 0),

@@ -25,6 +25,7 @@ use crate::config::NodeConfig;
 use crate::connections::Connections;
 use crate::data_directory::{REMOVED, metadata_directory};
 use crate::descriptors::ListenerLimits;
+use crate::encryption::Keys;
 use crate::error::RunError;
 use crate::memory::Memory;
 use crate::metadata_store::CopyDefinitions;
@@ -40,6 +41,7 @@ pub struct Host {
     network: Arc<Network>,
     connections: Arc<Connections>,
     memory: Arc<Memory>,
+    keys: Arc<Keys>,
     listener_limits: ListenerLimits,
     /// Whether its queue managers serve.
     serves: AtomicBool,
@@ -75,6 +77,7 @@ impl Host {
             was_removed: metadata_directory(&config).join(REMOVED).exists(),
             is_new: metadata.definitions().queue_managers.is_empty(),
             memory: Memory::new(&config),
+            keys: Arc::new(Keys::new(config.storage.key_file.clone())),
             gossip: Gossip::new(metadata.clone(), shutdown.clone()),
             config,
             clock,
@@ -132,6 +135,17 @@ impl Host {
 
     pub fn memory(&self) -> &Arc<Memory> {
         &self.memory
+    }
+
+    pub fn keys(&self) -> &Arc<Keys> {
+        &self.keys
+    }
+
+    /// Reads the key file again, and encrypts with the key that the definitions name. It blocks on the disk.
+    pub fn refresh_keys(&self) -> &Arc<Keys> {
+        self.keys
+            .refresh(|| self.metadata.placements().keys().to_vec());
+        &self.keys
     }
 
     pub fn listener_limits(&self) -> &ListenerLimits {

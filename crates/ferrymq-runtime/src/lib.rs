@@ -23,6 +23,7 @@ pub mod conversion;
 pub mod data_directory;
 pub mod data_permissions;
 pub mod descriptors;
+pub mod encryption;
 pub mod engine_thread;
 pub mod error;
 pub mod events;

@@ -24,6 +24,7 @@ use tracing::info;
 use crate::clock::Clock;
 use crate::config::{NodeConfig, StorageConfig, WRITE_SETS_IN_JOURNAL};
 use crate::descriptors;
+use crate::encryption::Keys;
 use crate::engine_thread::handle::{CopyStore, PinCopy, QueueManagerHandle, WriteCopy};
 use crate::engine_thread::spill::Spill;
 use crate::engine_thread::{
@@ -67,17 +68,19 @@ struct Recovery {
     builder: EngineBuilder,
     identity: Identity,
     shifts: Arc<ExpiryShifts>,
+    keys: Arc<Keys>,
     messages: u64,
     closed: Vec<(ObjectId, QueueName)>,
 }
 
 impl RowVisitor for Recovery {
     fn row(&mut self, mut row: RecoveredRow) -> Result<(), StoreError> {
-        self.identity.check(&row)?;
         if let RecoveredRow::Message { sequence, row, .. } = &mut row {
+            self.keys.open_row(row)?;
             self.messages = self.messages.saturating_add(1);
             self.shifts.apply(*sequence, row);
         }
+        self.identity.check(&row)?;
         if let RecoveredRow::Queue { queue, row } = &row
             && row.closed
         {
@@ -182,7 +185,7 @@ pub fn start(
     objects: Arc<QueueManager>,
     applied: &AppliedDefinitions,
     takeover: Option<Takeover>,
-    (config, memory): (&NodeConfig, Arc<Memory>),
+    (config, memory, keys): (&NodeConfig, Arc<Memory>, Arc<Keys>),
     clock: Clock,
     events: Events,
     runtime: tokio::runtime::Handle,
@@ -208,6 +211,7 @@ pub fn start(
         identity: Identity::read(&path, &objects, applied.definitions.next_object_id)
             .map_err(store_error)?,
         shifts,
+        keys: keys.clone(),
         messages: 0,
         closed: Vec::new(),
     };
@@ -219,6 +223,7 @@ pub fn start(
     recovery.shifts.prune();
     let mut builder = recovery.builder;
     let spill = Spill::open(&path.join("spill"), config.storage.spill.0).map_err(store_error)?;
+    let spill = spill.with_keys(keys.clone());
     let saved =
         saved_messages::restore(&path, position, &mut builder, &spill).map_err(store_error)?;
     builder.resume(epoch, position);
@@ -249,6 +254,7 @@ pub fn start(
         events,
         note,
         spill: Arc::new(spill),
+        keys,
         room: Room::new(memory),
     };
     let (handle, end) = engine_thread::start(parts, backing, runtime)

@@ -1,15 +1,18 @@
 //! Examines what a node has on disk, while it does not run, and changes nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
+use ferrymq_engine::prepared_branch;
 use ferrymq_journal::{Examination, Journal, JournalOptions};
 use ferrymq_replica::{StoreKind, StoredReplica};
 use ferrymq_store::memory::MemoryDisk;
 use ferrymq_store::{Finding, QueueManagerStore, RecordLog, RecoveredRow, StoreError, Table};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::ObjectId;
+use ferrymq_types::{BodyId, ObjectId, Timestamp};
 
+use crate::encryption::{Keys, is_encrypted, key_id};
 use crate::known_stores::KnownStores;
 use crate::metadata_store;
 use crate::store_files::journal_missing;
@@ -34,6 +37,8 @@ pub struct StoreReport {
     /// Queues that hold messages or are dynamic, by name, as the next start would have them; of a queue manager that could not be
     /// read whole, and of definitions, none.
     pub queues: Vec<StoredQueue>,
+    /// By id, the number of messages that need each key.
+    pub keys: BTreeMap<String, u64>,
     /// What was never acknowledged and would be cut off at the next start: where it begins.
     pub torn_tail: Option<String>,
     /// What is wrong.
@@ -208,6 +213,7 @@ fn report_of(directory: &Path, name: &str, examined: Examination) -> StoreReport
             .filter(|(_, rows)| *rows > 0)
             .collect(),
         queues: Vec::new(),
+        keys: BTreeMap::new(),
         torn_tail: known.and_then(|r| r.cut.clone()),
         findings: examined.findings,
     }
@@ -232,7 +238,8 @@ fn queue_manager(directory: &Path) -> Result<StoreReport, StoreError> {
             None => Journal::open_directory(&journal, JournalOptions::default())
                 .and_then(|log| queues(&log, &rows)),
         };
-        report.queues = found(read, directory, &mut report.findings)?.unwrap_or_default();
+        (report.queues, report.keys) =
+            found(read, directory, &mut report.findings)?.unwrap_or_default();
     }
     Ok(report)
 }
@@ -258,29 +265,84 @@ fn replica(
     Ok(replica)
 }
 
-/// The queues of a store that is sound, by name.
-fn queues(log: &impl RecordLog, rows: &Path) -> Result<Vec<StoredQueue>, StoreError> {
-    let mut queues = BTreeMap::new();
-    let mut visit = |row| {
-        count(&mut queues, row);
-        Ok(())
+/// The end of a stopped replica's copy.
+#[derive(Debug, Clone, Default)]
+pub struct LastWrite {
+    /// Its last write set, whether or not it is known to be committed.
+    pub position: u64,
+    /// The latest time of a stored message or commit.
+    pub newest: Option<Timestamp>,
+    /// The ids of its XA branches in doubt.
+    pub prepared: Vec<String>,
+}
+
+/// Reads the store of a stopped replica.
+///
+/// # Errors
+/// It is damaged or in use, or a key is missing.
+pub fn last_write(directory: &Path, keys: &Keys) -> Result<LastWrite, StoreError> {
+    let replica = StoredReplica::open(directory)?;
+    let mut last = LastWrite {
+        position: replica.log().recovered().last.get(),
+        ..LastWrite::default()
     };
+    read(replica.log(), replica.rows(), |row, _| {
+        if let RecoveredRow::Message { queue, mut row, .. } = row {
+            keys.open_row(&mut row)?;
+            let branch = prepared_branch(queue, &row);
+            let time = branch
+                .as_ref()
+                .map_or(row.descriptor.put_time, |it| it.prepared);
+            last.newest = last.newest.max(Some(time));
+            last.prepared.extend(branch.map(|it| it.id.xid.to_string()));
+        } else if let RecoveredRow::UnitOfWork(outcome) = row {
+            last.newest = last.newest.max(Some(outcome.time));
+        }
+        Ok(())
+    })?;
+    Ok(last)
+}
+
+fn read(
+    log: &impl RecordLog,
+    rows: &Path,
+    visit: impl FnMut(RecoveredRow, &dyn Fn(BodyId) -> Option<Bytes>) -> Result<(), StoreError>,
+) -> Result<(), StoreError> {
     let rows = match RocksRows::for_reading(rows, RocksOptions::default()) {
         Err(StoreError::Corrupt { .. }) if log.recovered().guard.checkpoint.get() == 0 => None,
         opened => opened?,
     };
     match rows {
-        Some(rows) => QueueManagerStore::read(log, &rows, &mut visit)?,
+        Some(rows) => QueueManagerStore::read(log, &rows, visit),
         // There was no checkpoint yet: everything is in the journal.
-        None => {
-            let none = MemoryDisk::new().open_rows(log.recovered())?;
-            QueueManagerStore::read(log, &none, &mut visit)?;
-        }
+        None => QueueManagerStore::read(log, &MemoryDisk::new().open_rows(log.recovered())?, visit),
     }
+}
+
+/// The queues of a store that is sound, by name, and the number of messages under each key.
+fn queues(
+    log: &impl RecordLog,
+    rows: &Path,
+) -> Result<(Vec<StoredQueue>, BTreeMap<String, u64>), StoreError> {
+    let (mut queues, mut keys) = (BTreeMap::new(), BTreeMap::<String, u64>::new());
+    read(log, rows, |mut row, body| {
+        if let RecoveredRow::Message { row, .. } = &mut row
+            && is_encrypted(row)
+        {
+            // A moved message has a new row, and may have its body under an older key.
+            let body = body(row.body).filter(|body| body.len() > row.body_length as usize);
+            let envelopes = body.into_iter().chain([std::mem::take(&mut row.header)]);
+            for id in BTreeSet::from_iter(envelopes.map(|it| key_id(&it))) {
+                *keys.entry(id).or_default() += 1;
+            }
+        }
+        count(&mut queues, row);
+        Ok(())
+    })?;
     let mut queues: Vec<StoredQueue> = queues.into_values().collect();
     queues.retain(|q| q.messages > 0 || q.dynamic || q.closed);
     queues.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
-    Ok(queues)
+    Ok((queues, keys))
 }
 
 fn count(queues: &mut BTreeMap<ObjectId, StoredQueue>, row: RecoveredRow) {

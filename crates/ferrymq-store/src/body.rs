@@ -9,12 +9,23 @@ use xxhash_rust::xxh3::xxh3_64;
 use ferrymq_proto::storage::{
     FormatError, LoggedSet, PackedBatch, bodies_of, decode_logged_sets, pack_write_sets,
 };
-use ferrymq_types::{BodyId, Position, WriteSet};
+use ferrymq_types::{BodyId, MessageRow, Position, WriteSet};
 
 use crate::{LogRead, Place, Record, RowKey, RowStore, StoreError, Table, overlay::BodyPlace};
 
 /// Bytes of a body in one row: large enough that a row costs little, small enough that a batch stays bounded.
 pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
+
+/// An encrypted body is this much longer than the `body_length` of its rows. The store's user encrypts and decrypts.
+pub const ENVELOPE_BYTES: usize = 44;
+
+/// Whether a stored body, plain or encrypted, can be that of a row.
+pub(crate) fn fits(body: &[u8], row: &MessageRow) -> bool {
+    matches!(
+        body.len().checked_sub(row.body_length as usize),
+        Some(0 | ENVELOPE_BYTES)
+    )
+}
 
 /// Length and checksum in front of the first chunk.
 const HEADER_BYTES: usize = 12;

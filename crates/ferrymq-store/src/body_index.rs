@@ -6,7 +6,7 @@ use prost::Message as _;
 
 use ferrymq_types::BodyId;
 
-use crate::{RowKey, RowStore, StoreError, Table, body};
+use crate::{ENVELOPE_BYTES, RowKey, RowStore, StoreError, Table, body};
 
 /// The fields of a stored message row that refer to its body. Decoding skips the others.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -27,6 +27,10 @@ pub(crate) struct BodyIndex {
     rows: u64,
 }
 
+fn chunks(length: u64) -> u32 {
+    body::chunks(usize::try_from(length).unwrap_or(usize::MAX))
+}
+
 fn word_and_bit(id: BodyId) -> (u64, u64) {
     (id.get() / 64, 1 << (id.get() % 64))
 }
@@ -45,11 +49,19 @@ impl BodyIndex {
                 Err(StoreError::corrupt(file, None, error))
             }
         };
-        let mut index = Self::default();
+        let (mut index, mut uncertain) = (Self::default(), Vec::new());
+        let mut add = |id, length: u64| {
+            // A row does not say whether its body is encrypted. At a few lengths, that decides the number of its rows.
+            if chunks(length) == chunks(length + ENVELOPE_BYTES as u64) {
+                index.insert(id, length);
+            } else {
+                uncertain.push((id, length));
+            }
+        };
         rows.view(&mut |view| {
             view.scan(Table::Messages, &RowKey::EMPTY, None, &mut |_, row| {
                 let (id, length) = reference(row)?;
-                index.insert(id, length);
+                add(id, length);
                 Ok(())
             })
         })?;
@@ -57,8 +69,12 @@ impl BodyIndex {
         for row in later {
             let (id, length) = reference(row)?;
             if !is_young(id) {
-                index.insert(id, length);
+                add(id, length);
             }
+        }
+        for (id, length) in uncertain {
+            let is_encrypted = rows.contains(Table::Bodies, &RowKey::body(id, chunks(length)))?;
+            index.insert(id, length + u64::from(is_encrypted) * ENVELOPE_BYTES as u64);
         }
         Ok(index)
     }
@@ -81,7 +97,7 @@ impl BodyIndex {
             return;
         }
         *bits |= bit;
-        let rows = body::chunks(usize::try_from(length).unwrap_or(usize::MAX));
+        let rows = chunks(length);
         self.rows += u64::from(rows);
         if rows > 1 {
             self.long.insert(id, rows);

@@ -76,6 +76,9 @@ pub enum StoreError {
         /// The first failure.
         cause: String,
     },
+    /// What was read is sound, and encrypted with a key that is not at hand. Nothing was changed.
+    #[error("key {0} is missing; add it to the file that storage.key_file names")]
+    MissingKey(String),
     /// Write sets must follow each other without a gap.
     #[error("write set {found} does not follow {last}")]
     Position {
@@ -155,6 +158,7 @@ impl StoreError {
             | Self::InUse { .. }
             | Self::NewerFormat { .. }
             | Self::Failed { .. }
+            | Self::MissingKey(_)
             | Self::Position { .. }
             | Self::Format { .. }
             | Self::Rows { .. } => ReasonCode::UNEXPECTED_ERROR,

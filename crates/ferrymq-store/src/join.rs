@@ -2,8 +2,10 @@
 
 use std::sync::{Arc, RwLock};
 
+use bytes::Bytes;
+
 use ferrymq_proto::storage::{LoggedChange, PackedBatch, bodies_of, pack_write_sets};
-use ferrymq_types::{Change, Epoch, Position, WriteSet};
+use ferrymq_types::{BodyId, Change, Epoch, Position, WriteSet};
 
 use crate::{
     CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, Record, RecordLog,
@@ -12,7 +14,7 @@ use crate::{
     body::Places,
     changes::{apply_changes, apply_logged, receivers_of},
     compare_with_guard, crash_point,
-    overlay::{Ceilings, Frozen, Layers},
+    overlay::{Ceilings, Found, Frozen, Layers},
     reader::{Shared, poisoned},
     recovery::{Visit, WholeRows, compare_counts, replay},
     summaries::{Span, Summaries},
@@ -230,25 +232,30 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         Ok((store, opened))
     }
 
-    /// Gives every row to `visit`, as a store that is opened would have it, and changes nothing.
+    /// Gives every row to `visit`, as a store that is opened would have it, and changes nothing. `visit` may read bodies.
     ///
     /// # Errors
     /// As [`QueueManagerStore::open`].
     pub fn read(
         log: &L,
         rows: &R,
-        visit: &mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
+        mut visit: impl FnMut(RecoveredRow, &dyn Fn(BodyId) -> Option<Bytes>) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let recovered = log.recovered();
         let state = rows.state()?;
         compare_with_guard(&rows.name(), &state, recovered)?;
-        let layers = Self::replayed(log, rows, &state, recovered)?;
+        let (layers, reader) = (Self::replayed(log, rows, &state, recovered)?, log.reader());
+        let body = |id| match layers.body(id) {
+            Found::Here(young) => young.places.read(&reader).ok()?,
+            Found::Deleted => None,
+            Found::Below => body::read(rows, id).ok()?,
+        };
         Self::visit(
             rows,
             &layers,
             &state,
             &mut Vec::new(),
-            &mut WholeRows(visit),
+            &mut WholeRows(&mut |row| visit(row, &body)),
         )
         .map(|_| ())
     }

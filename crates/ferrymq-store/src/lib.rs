@@ -26,7 +26,7 @@ mod rows;
 mod runs;
 mod summaries;
 
-pub use body::{encode_payload, stored_body_bytes};
+pub use body::{ENVELOPE_BYTES, encode_payload, stored_body_bytes};
 pub use checkpoint::{CheckpointDone, CheckpointJob};
 pub use crash_point::{
     CRASH_POINTS, crash_point, crash_points, fault_point, register_crash_points,

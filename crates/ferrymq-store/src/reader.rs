@@ -97,7 +97,7 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
             let row = MessageRow::from_stored(&value)
                 .map_err(|e| format_error(&self.shared.rows, Table::Messages, &key, e))?;
             if let Some(body) = self.fetch_body(row.body)? {
-                if body.len() != row.body_length as usize {
+                if !body::fits(&body, &row) {
                     return Err(self.corrupt_body(
                         row.body,
                         &format!("has {} bytes instead of {}", body.len(), row.body_length),
@@ -130,7 +130,7 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
         let mut bodies = self.bodies(&ids)?.into_iter();
         let messages = rows.into_iter().map(|row| {
             let (row, body) = (row?, bodies.next()??);
-            (body.len() == row.body_length as usize).then_some((row, body))
+            body::fits(&body, &row).then_some((row, body))
         });
         Ok(messages.collect())
     }

@@ -6,6 +6,7 @@ mod cluster;
 mod config;
 mod connection;
 mod dlq;
+mod key;
 pub(crate) mod qmgr;
 pub(crate) mod queue;
 mod replica;
@@ -37,7 +38,8 @@ pub(crate) use dlq::{
     AccountArgs, DlqCommand, EditArgs, ExpiryChoice, HandlerArgs, JobArgs, JobCommand,
     MessageFilter, MoveArgs, MoveOptions, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand,
 };
-pub(crate) use replica::ReplicaCommand;
+pub(crate) use key::KeyCommand;
+pub(crate) use replica::{ReplicaCommand, SiteCommand};
 pub(crate) use setup::{InitArgs, NODES_MAX, StatusArgs};
 pub(crate) use topics::{PublishArgs, SubscribeArgs};
 
@@ -124,7 +126,7 @@ pub(crate) struct GlobalOptions {
     /// Print details on stderr; for mqsc: check the commands without running them
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get, and longer while a message is transferred; mqsc: 30s per command; put --lines, dump, top, tail, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
+    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get, and longer while a message is transferred; mqsc: 30s per command; put --lines, dump, top, tail, log, store, backup, qmgr create, move and delete, cluster balance and drain, site switch: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
     /// Skip confirmation prompts
@@ -241,6 +243,9 @@ pub(crate) enum Command {
     /// Show, switch, replace and recover the replicas of queue managers
     #[command(subcommand)]
     Replica(ReplicaCommand),
+    /// Switch between the active site and the recovery site
+    #[command(subcommand)]
+    Site(SiteCommand),
     /// Inspect certificates, or create them for try-outs and small installations
     #[command(subcommand)]
     Cert(CertCommand),
@@ -251,6 +256,9 @@ pub(crate) enum Command {
     /// Show the message log or the audit log
     #[command(subcommand)]
     Log(LogCommand),
+    /// Encrypt stored messages, and rotate their keys
+    #[command(subcommand)]
+    Key(KeyCommand),
     /// Create or check a node's data on disk
     #[command(subcommand)]
     Store(StoreCommand),
@@ -360,6 +368,9 @@ pub(crate) struct ServeArgs {
     /// If this file exists and the data directory is empty, first join the cluster with the token in it
     #[arg(long, value_name = "FILE", conflicts_with = "check")]
     pub(crate) join_token_file: Option<PathBuf>,
+    /// Run replicas although the other site does not answer. Use it only if you know that no forced switch was made there
+    #[arg(long, conflicts_with = "check")]
+    pub(crate) without_other_site: bool,
 }
 
 #[derive(Debug, Args)]

@@ -53,6 +53,9 @@ const TABLE: &[(&str, &str)] = &[
     ("Plans/ApplyPlan", "A"),
     ("Upgrades/GetUpgrade", "ARDU"),
     ("Upgrades/ConfirmUpgrade", "A"),
+    ("Keys/ListKeys", "ARDU"),
+    ("Keys/UseKey", "A"),
+    ("Keys/RetireKey", "A"),
     ("Xa/ListBranches", "ARDU"),
     ("Xa/ForceBranch", "A"),
     ("Cluster/CreateJoinToken", "A"),
@@ -71,6 +74,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Placement/DeleteQueueManager", "A"),
     ("Placement/PlanBalance", "ARDU"),
     ("Placement/DrainNode", "A"),
+    ("Placement/SwitchSite", "A"),
     ("Discovery/Locate", "ARDUN-T"),
     // Without the secret of a session, these change and reveal nothing.
     ("Balancing/AwaitMove", "ARDUN-T"),

@@ -120,7 +120,7 @@ const NO_ROUTE: &str = "Queues/Nack Messaging/Handshake Messaging/GetChannelTabl
     SessionCall/close SessionCall/unlock SessionCall/inquire SessionCall/set";
 
 /// Services of operators and nodes that handle no single messages.
-const OTHER_SERVICES: &str = "Auth Balancing BatchService Cluster Diagnostics Discovery GossipService Monitor RaftService ReplicaService \
+const OTHER_SERVICES: &str = "Auth Balancing BatchService Cluster Diagnostics Discovery GossipService Keys Monitor RaftService ReplicaService \
     MoveRelay Placement Plans Replication UniformMember Upgrades Xa";
 
 #[test]

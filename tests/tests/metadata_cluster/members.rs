@@ -53,6 +53,7 @@ async fn a_token_lets_in_one_machine_and_no_other_is_let_in() {
         name: name.to_owned(),
         address: "127.0.0.1:1".to_owned(),
         stays_learner: true,
+        site: String::new(),
     };
     let directory = |id| cluster.directory(id);
     let channel = cluster.channel("node2", 1).await;

@@ -329,6 +329,7 @@ impl Cluster {
             name: certificate.to_owned(),
             address: listener.local_addr().to_string(),
             stays_learner: false,
+            site: String::new(),
         };
         let channel = self.channel(certificate, at).await;
         let joined = join(&self.directory(id), &token, newcomer, channel).await;

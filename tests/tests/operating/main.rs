@@ -5,6 +5,7 @@ mod bulk;
 mod compatibility;
 mod daily;
 mod deployment;
+mod encryption;
 mod files;
 mod first_hour;
 mod helm;

@@ -14,6 +14,7 @@ mod manual;
 mod names;
 mod operations;
 mod readiness;
+mod recovery_site;
 mod relay;
 mod repair;
 mod sick_leader;

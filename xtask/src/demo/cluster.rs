@@ -29,7 +29,7 @@ impl Demo {
         Ok(Self { cluster, launcher })
     }
 
-    /// Starts the three nodes of `ferrymq init`, with further options. The context `any` asks for `group`.
+    /// Starts the nodes of `ferrymq init --nodes 3`, with further options. The context `any` asks for `group`.
     pub(super) fn start(binary: &Path, options: &str, group: &str) -> Result<Self> {
         let options = format!("--nodes 3 --port 0 {options}");
         let mut demo = Self::configure(binary, Layout::Init(options.clone()))?;
@@ -62,10 +62,15 @@ impl Demo {
                 .run(&format!("context add {name} {files} {route}"))
         };
         let ccdt = self.quoted_path("ccdt.json");
-        for (n, Node { address, .. }) in (1..).zip(&self.cluster.nodes) {
-            let route = format!("--url https://{address} -m QM{n} --channel ADMIN.SVRCONN");
+        for (n, Node { address, qmgrs, .. }) in (1..).zip(&self.cluster.nodes) {
+            let qmgr = qmgrs.concat();
+            let route = format!("--url https://{address} -m {qmgr} --channel ADMIN.SVRCONN");
             add(&format!("admin{n}"), "admin", route)?;
-            add(&format!("app{n}"), "app", format!("--ccdt {ccdt} -m QM{n}"))?;
+            add(
+                &format!("app{n}"),
+                "app",
+                format!("--ccdt {ccdt} -m {qmgr}"),
+            )?;
         }
         add("any", "app", format!("--ccdt {ccdt} -m {group}")).map(drop)
     }
@@ -163,8 +168,8 @@ impl Demo {
         println!("\nThe cluster is still running. Try:\n");
         println!("  export XDG_CONFIG_HOME={}", self.quoted_path("config"));
         println!("  alias ferrymq={}", self.launcher.binary().display());
-        println!("  ferrymq --context app1 put ORDERS.QM2 'hello'");
-        println!("  ferrymq --context app2 get ORDERS");
+        println!("  ferrymq --context app1 put ORDERS 'hello'");
+        println!("  ferrymq --context app1 get ORDERS");
         println!("  ferrymq --context admin1 mqsc");
         println!("\nTo stop it:  kill {}", pids.join(" "));
     }

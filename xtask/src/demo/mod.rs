@@ -10,6 +10,7 @@ mod load;
 mod points;
 mod replication;
 mod scale;
+mod site;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -34,6 +35,8 @@ pub(crate) enum Story {
     Console,
     /// A uniform cluster that grows and shrinks under load.
     Scale,
+    /// A recovery site takes over, by plan and by force.
+    Site,
 }
 
 /// Runs the demo with `binary`, the `ferrymq` executable; `keep` leaves the cluster running.
@@ -49,6 +52,10 @@ pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
             let started = Demo::start(binary, "--replicas 3 --uniform", "*UNIFORM");
             (started, scale::POINTS.as_slice())
         }
+        Story::Site => (
+            Demo::start(binary, site::OPTIONS, "QM1"),
+            site::POINTS.as_slice(),
+        ),
         Story::DeadLetters => (Demo::start_dev(binary), dead_letters::POINTS.as_slice()),
     };
     let mut demo = match started {

@@ -12,7 +12,7 @@ use super::cluster::{Demo, check_bodies, check_puts, numbered, send};
 /// Messages before the kill, and again after it.
 const HALF: usize = 200;
 
-const IN_SYNC: &str = "replica status --wait --timeout 2m";
+pub(super) const IN_SYNC: &str = "replica status --wait --timeout 2m";
 
 pub(super) fn show(demo: &mut Demo) -> Shown {
     let victim = replicate(demo)?;
@@ -41,6 +41,7 @@ pub(super) fn show(demo: &mut Demo) -> Shown {
     println!("$ ferrymq {get}");
     check_bodies(&demo.json(&get)?, &entries)?;
     rejoin(demo, victim, &survivor)?;
+    demo.show(&format!("{survivor} {IN_SYNC}"))?;
     Ok(format!(
         "node{victim} was killed and erased; the client finished {took:.1?} later; all {acknowledged} messages arrived once, in order; the replica was rebuilt"
     ))
@@ -55,7 +56,7 @@ fn replicate(demo: &Demo) -> Result<usize> {
 }
 
 /// Brings the erased node back, as docs/operate/recover.md describes.
-fn rejoin(demo: &mut Demo, number: usize, survivor: &str) -> Result<String> {
+pub(super) fn rejoin(demo: &mut Demo, number: usize, survivor: &str) -> Result<()> {
     let node = format!("node{number}");
     demo.show(&format!(
         "{survivor} cluster token --replace {node} --out {node}/token"
@@ -63,6 +64,5 @@ fn rejoin(demo: &mut Demo, number: usize, survivor: &str) -> Result<String> {
     demo.show(&format!(
         "cluster join --config {node}/ferrymq.toml --token-file {node}/token"
     ))?;
-    demo.start_node(number)?;
-    demo.show(&format!("{survivor} {IN_SYNC}"))
+    demo.start_node(number)
 }

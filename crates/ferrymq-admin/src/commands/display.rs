@@ -88,7 +88,8 @@ impl Executor<'_> {
     }
 
     fn replica_summary(&self) -> Option<ReplicaSummary> {
-        let replicas = self.server.replication().replica_set(self.name())?.replicas;
+        let set = self.server.replication().replica_set(self.name())?;
+        let replicas = Vec::from_iter(set.voting());
         Some(ReplicaSummary {
             active_node: self.server.host().config().node.name.clone(),
             in_sync: replicas.iter().filter(|replica| replica.in_sync).count(),

@@ -371,7 +371,8 @@ impl Executor<'_> {
             });
             nodes.extend(holders.map(|node| node.id));
         }
-        nodes.remove(&host.config().node_id());
+        let sites = host.metadata().sites();
+        nodes.retain(|node| *node != host.config().node_id() && !sites.is_remote(*node));
         let ask = |node| async move {
             let request = AwaitDefinitionsRequest { index };
             let wait = |mut client: UniformMemberClient<Channel>, request| async move {

@@ -11,7 +11,9 @@ use ferrymq_proto::problems::{DISK_LOW_BYTES, Severity, problem};
 const RENEWAL_TIME: Duration = Duration::from_hours(30 * 24);
 
 /// The checks of `/readyz` that no other problem covers, with their effect and remedy.
-const CHECKS: [(&str, Severity, &str, &str); 8] = [
+const CHECKS: [(&str, Severity, &str, &str); 10] = [
+    ("keys", Severity::Critical, "cannot read its keys", ""),
+    ("site", Severity::Critical, "waits for the other site", ""),
     (
         "queue managers",
         Severity::Critical,
@@ -78,6 +80,13 @@ pub fn of_node(node: &Node) -> Vec<Problem> {
         })
     });
     let mut problems = Vec::from_iter(failed);
+    if !host.keys().listed().is_empty() && host.metadata().placements().keys().is_empty() {
+        let what = "has a key file, but no key is in use";
+        problems.push(titled("unencrypted", Severity::Warning, what).because(
+            "new messages are stored in the clear",
+            "Find the key with `ferrymq key list`, and choose it with `ferrymq key use`",
+        ));
+    }
     let free = OsDisk::existing(&host.config().node.data_dir).free_bytes();
     problems.extend(free.filter(|it| *it < DISK_LOW_BYTES).map(|free| {
         let what = format!("has only {} MiB of disk space left", free >> 20);

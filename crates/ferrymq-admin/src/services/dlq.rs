@@ -273,7 +273,8 @@ impl pb::dlq_server::Dlq for DlqService {
     ) -> Result<Response<pb::EditMessageResponse>, Status> {
         let (who, request, local) = here!(self, request, edit_message, identity);
         let name = local.handle.name();
-        let edited = edit::run(&local.handle.connect(), request, who, false).await;
+        let keys = self.0.server.host().keys();
+        let edited = edit::run(&local.handle.connect(), request, who, false, keys).await;
         edited.map_err(|failure| refused(failure, name, |_| None))?;
         Ok(Response::new(pb::EditMessageResponse {}))
     }
@@ -288,6 +289,7 @@ impl pb::dlq_server::Dlq for DlqService {
             request.edit.unwrap_or_default(),
             who,
             true,
+            self.0.server.host().keys(),
         )
         .await;
         preview

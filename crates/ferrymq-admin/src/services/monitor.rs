@@ -1,6 +1,6 @@
 //! `ferrymq.admin.v1.Monitor`: compact status for dashboards. A call for another node's queue manager is forwarded.
 
-mod details;
+pub(super) mod details;
 
 use std::collections::{BTreeMap, BTreeSet};
 

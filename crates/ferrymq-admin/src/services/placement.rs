@@ -8,6 +8,7 @@ mod hand_over;
 mod leftovers;
 mod links;
 mod moves;
+mod site_switch;
 mod survey;
 mod temporary;
 
@@ -223,5 +224,14 @@ impl Placement for PlacementService {
         self.admin.admit(&request)?;
         let planned = Box::pin(self.drain(request.into_inner())).await;
         planned.map(Response::new)
+    }
+
+    async fn switch_site(
+        &self,
+        request: Request<pb::SwitchSiteRequest>,
+    ) -> Result<Response<pb::SwitchSiteResponse>, Status> {
+        let who = self.admin.admit(&request)?;
+        let switched = Box::pin(self.switch(&request.get_ref().site, &who)).await;
+        switched.map(Response::new)
     }
 }

@@ -24,7 +24,11 @@ pub struct ReplicationService(AdminService);
 
 impl ReplicationService {
     pub fn server(admin: &AdminService) -> ReplicationServer<Self> {
-        ReplicationServer::new(Self(admin.clone()))
+        ReplicationServer::new(Self::new(admin))
+    }
+
+    pub(super) fn new(admin: &AdminService) -> Self {
+        Self(admin.clone())
     }
 
     fn defined(&self, name: &str) -> Result<QueueManagerName, Status> {
@@ -68,7 +72,7 @@ impl ReplicationService {
         })
     }
 
-    async fn recover(
+    pub(super) async fn recover(
         &self,
         request: pb::RecoverFromCopyRequest,
         who: &str,

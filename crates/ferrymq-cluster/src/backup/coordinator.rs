@@ -169,7 +169,7 @@ fn is_first_host(replication: &Replication, node: &Node, qmgr: &QueueManager) ->
             .status(&qmgr.attributes.name)
             .is_none_or(|status| {
                 let mut replicas = status.replicas.iter();
-                replicas.any(|replica| replica.node == node.part.node && replica.in_sync)
+                replicas.any(|it| it.node == node.part.node && it.in_sync && !it.is_recovery)
             })
 }
 

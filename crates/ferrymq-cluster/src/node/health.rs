@@ -79,6 +79,12 @@ pub fn checks(node: &Node) -> Vec<HealthCheck> {
         advisory("log", logging::problem()),
         advisory("clock", node.observations.clock_step()),
     ];
+    if host.config().storage.key_file.is_some() || !host.metadata().placements().keys().is_empty() {
+        checks.push(advisory("keys", host.keys().problem()));
+    }
+    if host.metadata().sites().are_several() {
+        checks.push(vital("site", node.replication().site_problem()));
+    }
     // `replication` is not vital: a node that is unready loses its place in a load balancer, also for its other queue managers.
     if !node.replication().held().is_empty() {
         checks.push(advisory(
@@ -116,11 +122,11 @@ pub fn first_sync(node: &Node) -> HealthCheck {
     let own = &host.config().node.name;
     let is_in_sync = |name: &QueueManagerName| {
         node.replication().status(name).is_some_and(|status| {
-            let mut voters = status
+            let mut built = status
                 .replicas
                 .iter()
-                .filter(|r| r.role != ReplicaRole::Learner);
-            status.quorum && voters.any(|replica| replica.node == *own && replica.in_sync)
+                .filter(|r| r.role != ReplicaRole::Learner || r.is_recovery);
+            status.quorum && built.any(|replica| replica.node == *own && replica.in_sync)
         })
     };
     let serves = host.serves();

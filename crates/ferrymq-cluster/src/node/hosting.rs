@@ -8,7 +8,7 @@ use ferrymq_runtime::ids;
 use ferrymq_types::{QueueManagerId, QueueManagerName};
 use tracing::warn;
 
-use super::{Node, description, monitor};
+use super::{Node, description, keys, monitor};
 use crate::queue_managers::supervisor;
 use crate::replication::hosting::Hosting;
 use crate::replication::placement;
@@ -18,6 +18,8 @@ impl Node {
     /// starts; the others are tried again.
     pub async fn start_queue_managers(&self) -> Result<(), RunError> {
         let host = self.host();
+        keys::use_first(host).await?;
+        host.tasks().spawn(keys::follow(host.clone()));
         let names = host.config().queue_managers().map_err(RunError::Config)?;
         for name in &names {
             if !host.is_removed() && !self.is_created_elsewhere(name) {
@@ -42,8 +44,9 @@ impl Node {
         let mut all = definitions.queue_managers.values();
         let has_others = all.any(|q| q.attributes.replicas().contains(&host.config().node.name))
             || host.own_queue_managers().len() > host.configured().len();
-        if !has_others && !started.is_empty() && started.iter().all(|(.., result)| result.is_err())
-        {
+        // A node that lacks a key stays up, so that the key can be retired.
+        let stays_up = has_others || host.keys().obstacle().is_some();
+        if !stays_up && !started.is_empty() && started.iter().all(|(.., result)| result.is_err()) {
             return started
                 .into_iter()
                 .try_for_each(|(.., result)| result.map(drop));

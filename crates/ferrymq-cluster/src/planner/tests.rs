@@ -13,10 +13,10 @@ fn sites() -> impl Strategy<Value = Layout> {
     prop::collection::vec(site, 1..10).prop_map(|sites| {
         let sites = sites.into_iter().enumerate().map(|(n, (zone, accepts))| {
             let zone = zone.map(|zone| format!("z{zone}"));
-            (format!("n{n}"), Site { zone, accepts })
+            (format!("n{n}"), Node { zone, accepts })
         });
         Layout {
-            sites: sites.collect(),
+            nodes: sites.collect(),
             ..Layout::default()
         }
     })
@@ -25,7 +25,7 @@ fn sites() -> impl Strategy<Value = Layout> {
 /// Queue managers that were placed by hand, without regard to zones or load.
 fn layouts(queue_managers_max: usize) -> impl Strategy<Value = Layout> {
     sites().prop_flat_map(move |layout| {
-        let nodes = Just(Vec::from_iter(layout.sites.keys().cloned())).prop_shuffle();
+        let nodes = Just(Vec::from_iter(layout.nodes.keys().cloned())).prop_shuffle();
         let placed = (nodes, copies(), prop::bool::weighted(0.85));
         prop::collection::vec(placed, 0..=queue_managers_max).prop_map(move |all| {
             let mut layout = layout.clone();
@@ -52,7 +52,7 @@ fn add(layout: &mut Layout, number: usize, nodes: Vec<String>, is_movable: bool)
 }
 
 fn zones<'a>(layout: &'a Layout, nodes: impl IntoIterator<Item = &'a String>) -> usize {
-    let zone = |node: &'a String| layout.sites[node].zone.as_ref().unwrap_or(node);
+    let zone = |node: &'a String| layout.nodes[node].zone.as_ref().unwrap_or(node);
     BTreeSet::from_iter(nodes.into_iter().map(zone)).len()
 }
 
@@ -61,17 +61,17 @@ fn distinct(nodes: &[String]) -> usize {
 }
 
 fn spread(layout: &Layout, load: &Load) -> usize {
-    let loads = || layout.sites.keys().map(|node| on(load, node));
+    let loads = || layout.nodes.keys().map(|node| on(load, node));
     loads().max().unwrap() - loads().min().unwrap()
 }
 
 fn plain(nodes: usize) -> Layout {
-    let site = Site {
+    let site = Node {
         zone: None,
         accepts: true,
     };
     Layout {
-        sites: (0..nodes)
+        nodes: (0..nodes)
             .map(|n| (format!("n{n}"), site.clone()))
             .collect(),
         ..Layout::default()
@@ -102,7 +102,7 @@ proptest! {
     fn new_replicas_are_on_different_accepting_nodes_in_as_many_zones_as_there_are(
         layout in layouts(12), needed in copies()
     ) {
-        let open = Vec::from_iter(layout.candidates(&[]));
+        let open = Vec::from_iter(layout.candidates(&[], false));
         let chosen = layout.choose(&[], needed);
         prop_assert_eq!(chosen.is_ok(), open.len() >= needed);
         if let Ok(nodes) = chosen {
@@ -131,7 +131,7 @@ proptest! {
     ) {
         for (name, before) in layout.queue_managers.clone() {
             let leaving = &before.nodes[0];
-            let has_room = layout.candidates(&before.nodes).next().is_some();
+            let has_room = layout.candidates(&before.nodes, false).next().is_some();
             let replaced = layout.replace(&name, leaving);
             prop_assert_eq!(replaced.is_ok(), has_room);
             if let Ok(nodes) = replaced {
@@ -146,7 +146,7 @@ proptest! {
     fn balanced_replicas_use_every_zone_and_a_second_run_changes_nothing(before in layouts(20)) {
         let mut after = before.clone();
         after.balance_replicas();
-        let open = zones(&before, before.candidates(&[]));
+        let open = zones(&before, before.candidates(&[], false));
         for (old, new) in before.queue_managers.values().zip(after.queue_managers.values()) {
             prop_assert!(old.is_movable || old == new);
             prop_assert_eq!(distinct(&new.nodes), old.nodes.len());
@@ -186,5 +186,32 @@ proptest! {
         let mut again = after.clone();
         again.balance_actives();
         prop_assert_eq!(again, after);
+    }
+}
+
+proptest! {
+    #[test]
+    fn each_site_is_filled_and_balanced_by_itself(near in 3..7_usize, far in 0..7_usize, count in 1..9_usize) {
+        let mut layout = Layout::default();
+        for n in 0..near + far {
+            layout.nodes.insert(format!("n{n:02}"), Node { zone: None, accepts: true });
+            layout.remote.extend((n < far).then(|| format!("n{n:02}")));
+        }
+        for n in 0..count {
+            let nodes = layout.choose(&[], 3).unwrap();
+            add(&mut layout, n, nodes, true);
+        }
+        let name = layout.queue_managers.keys().next().unwrap().clone();
+        for node in layout.queue_managers[&name].nodes.clone() {
+            let has_spare = if layout.remote.contains(&node) { far == 2 || far > 3 } else { near > 3 };
+            prop_assert_eq!(layout.replace(&name, &node).is_ok(), has_spare);
+        }
+        layout.balance_replicas();
+        layout.balance_actives();
+        for placed in layout.queue_managers.values() {
+            let (here, there) = layout.by_site(&placed.nodes);
+            prop_assert_eq!((here.len(), there.len()), (3, [0, 1, 1, 3, 3, 3, 3][far]));
+            prop_assert!(here.contains(placed.active.as_ref().unwrap()));
+        }
     }
 }

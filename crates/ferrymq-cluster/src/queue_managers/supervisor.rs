@@ -38,11 +38,19 @@ pub(crate) async fn start(
     let (events, received) = queue_manager::events();
     let (config, memory, clock) = (host.config().clone(), host.memory().clone(), host.clock());
     let runtime = tokio::runtime::Handle::current();
-    let at_start = applied.clone();
+    let (at_start, node, qmgr) = (applied.clone(), host.clone(), name.clone());
     // Opening reads the whole journal: not on a thread of the runtime.
     let started = tokio::task::spawn_blocking(move || {
-        let of_node = (&config, memory);
-        queue_manager::start(objects, &applied, takeover, of_node, clock, events, runtime)
+        let keys = node.refresh_keys();
+        if let Some(why) = keys.missing() {
+            return Err(RunError::Config(format!(
+                "{qmgr} cannot start, because {why}"
+            )));
+        }
+        let of_node = (&config, memory, keys.clone());
+        Ok(queue_manager::start(
+            objects, &applied, takeover, of_node, clock, events, runtime,
+        )?)
     });
     let Started {
         handle,

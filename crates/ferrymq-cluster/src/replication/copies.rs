@@ -7,6 +7,7 @@ use ferrymq_metadata::{Member, PeerNetwork as _};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_replica::ReplicaStore;
+use ferrymq_runtime::network::Network;
 use ferrymq_types::{Epoch, Position, QueueManagerName};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -152,8 +153,17 @@ pub(super) async fn of_node(
     if member.id == replication.host().config().node_id() {
         return local(replication, name).await;
     }
+    of_other_node(replication.host().network(), name, member).await
+}
+
+/// Asks a node for its copy. The caller need not be running.
+pub async fn of_other_node(
+    network: &Network,
+    name: &QueueManagerName,
+    member: &Member,
+) -> pb::StoredCopy {
     let ask = async {
-        let channel = replication.host().network().connect(member).await;
+        let channel = network.connect(member).await;
         let channel = channel.map_err(|error| (CopyState::Unreachable, error.to_string()))?;
         let request = pb::ListCopiesRequest {
             queue_manager: name.to_string(),
@@ -215,6 +225,13 @@ pub async fn all(replication: &Replication, name: &QueueManagerName) -> Vec<pb::
 /// A later epoch wins over a higher position: the active replica of that epoch had all that was acknowledged before it.
 fn rank(copy: &pb::StoredCopy) -> (u64, u64) {
     (copy.epoch, copy.position.unwrap_or(0))
+}
+
+/// The latest copy that has data and is not damaged. Of equal ones, the first.
+pub fn latest(copies: Vec<pb::StoredCopy>) -> Option<pb::StoredCopy> {
+    let is_usable =
+        |copy: &pb::StoredCopy| copy.epoch > 0 && copy.state != CopyState::Damaged.name();
+    copies.into_iter().filter(is_usable).rev().max_by_key(rank)
 }
 
 fn describe(copy: &pb::StoredCopy) -> String {

@@ -37,7 +37,7 @@ fn behind(has: u64, needs: u64) -> String {
     )
 }
 
-/// Tells the group while this node lacks the definitions of the active replica.
+/// Tells the group while this node lacks the definitions of the active replica, or a key.
 pub(super) async fn report_lag(
     replication: &Replication,
     store: &ReplicaStore,
@@ -50,12 +50,10 @@ pub(super) async fn report_lag(
             verified = wait_for(replication, needed, LAG_MAX)
                 .await
                 .then_some(needed);
-            replica.set_obstacle(
-                verified
-                    .is_none()
-                    .then(|| behind(replication.host().applied(), needed)),
-            );
         }
+        let host = replication.host();
+        let lag = verified.is_none().then(|| behind(host.applied(), needed));
+        replica.set_obstacle(lag.or_else(|| host.keys().obstacle()));
         next_poll().await;
     }
 }

@@ -15,6 +15,7 @@ mod registry;
 mod replica_task;
 mod roles;
 mod sick_leader;
+mod sites;
 mod status;
 mod transport;
 
@@ -29,7 +30,7 @@ use ferrymq_runtime::engine_thread::handle::QueueManagerHandle;
 use ferrymq_runtime::host::Host;
 use ferrymq_types::mqrccf::COMMAND_FAILED;
 use ferrymq_types::{QueueManagerName, ReasonCode};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::queue_managers::QueueManagers;
 pub use failover_wait::TAKEOVER_WAIT;
@@ -39,6 +40,7 @@ pub use member_calls::{MEMBER_CALL_BYTES_MAX, MemberCall, failure_detail};
 pub use registry::Fault;
 use registry::Order;
 pub(crate) use registry::Registry;
+pub use sites::Continuation;
 pub use status::ReplicaStatus;
 pub(crate) use status::ReplicationStatus;
 
@@ -93,6 +95,9 @@ async fn check_recovery(
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     let mut others = copies::all(replication, name).await;
+    // A forced switch has given up the copies of the old site, also those that still answer.
+    let sites = host.metadata().sites();
+    others.retain(|copy| !sites.is_replaced_name(&copy.node));
     let own = others
         .iter()
         .position(|copy| copy.node == host.config().node.name);
@@ -145,6 +150,8 @@ pub struct Replication {
     answer_call: OnceLock<AnswerCall>,
     member_links: member_links::MemberLinks,
     first_roles: mpsc::UnboundedSender<FirstRole>,
+    /// Whether replicas may start.
+    is_site_confirmed: watch::Sender<bool>,
 }
 
 impl fmt::Debug for Replication {
@@ -166,6 +173,7 @@ impl Replication {
             answer_call: OnceLock::new(),
             member_links: member_links::MemberLinks::default(),
             first_roles,
+            is_site_confirmed: watch::Sender::new(false),
         }
     }
 
@@ -247,6 +255,7 @@ impl Replication {
                 host.replica_nodes(name).join(", ")
             ),
         };
+        let text = self.site_problem().unwrap_or(text);
         Some(call_error(ReasonCode::Q_MGR_NOT_AVAILABLE, name, text))
     }
 

@@ -41,12 +41,12 @@ impl SharedView {
         for member in &mut view.members {
             member.copy = None;
             if member.in_sync || !leads {
-                (member.lag_entries, member.lag_bytes) = (0, 0);
+                (member.lag_entries, member.lag_bytes, member.lag) = (0, 0, Duration::ZERO);
             }
         }
         let mut without_lag = view.clone();
         for member in &mut without_lag.members {
-            (member.lag_entries, member.lag_bytes) = (0, 0);
+            (member.lag_entries, member.lag_bytes, member.lag) = (0, 0, Duration::ZERO);
         }
         let is_current = |(shared, at): &(GroupStatus, Instant)| {
             *shared == without_lag && at.elapsed() < LAG_INTERVAL

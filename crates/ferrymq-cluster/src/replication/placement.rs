@@ -11,7 +11,7 @@ use tracing::info;
 
 use super::hosting::Hosting;
 use super::replica_task::ReplicaTask;
-use super::{POLL_INTERVAL, other_groups};
+use super::{POLL_INTERVAL, other_groups, sites};
 use crate::replication::Replication;
 
 /// The ids of the nodes in `REPLICAS` that are cluster members. A node that rejoins keeps its name and gets a new id.
@@ -26,6 +26,21 @@ pub(super) fn wanted(replication: &Replication, name: &QueueManagerName) -> Vec<
             .max()
     };
     host.replica_nodes(name).iter().filter_map(id).collect()
+}
+
+/// The nodes whose replicas do not vote. A queue manager without a copy in the active site has none, and stays where it is.
+pub(super) fn remote(replication: &Replication, wanted: &[u64]) -> Vec<u64> {
+    let sites = replication.host().metadata().sites();
+    let stays = wanted.iter().all(|node| sites.is_remote(*node));
+    sites.remote().filter(|_| !stays).collect()
+}
+
+/// Those of [`wanted`] that are to vote.
+pub(super) fn voting(replication: &Replication, name: &QueueManagerName) -> Vec<u64> {
+    let mut nodes = wanted(replication, name);
+    let remote = remote(replication, &nodes);
+    nodes.retain(|node| !remote.contains(node));
+    nodes
 }
 
 fn replicated_in_cluster(replication: &Replication) -> Vec<QueueManagerName> {
@@ -43,21 +58,24 @@ pub async fn follow(replication: Arc<Replication>, hosting: Hosting) {
         () = replication.host().cancelled() => {}
         () = start_replicas(&replication, hosting) => {}
         () = other_groups::follow(&replication) => {}
+        never = sites::confirm(&replication) => never,
     }
 }
 
 async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
     let host = replication.host();
     let mut definitions = host.metadata().watch();
+    let mut confirmed = replication.is_site_confirmed.subscribe();
     loop {
         let current = hosting.reconcile(replication).await;
         let held = replication.held();
+        let is_confirmed = *confirmed.borrow_and_update();
         // One listing, because a node has few of a large cluster's queue managers.
         let stored = store_files::directories(&host.config().node.data_dir);
         let stored = BTreeSet::from_iter(stored.iter().filter_map(|path| path.file_name()));
         for (name, defined) in &current.queue_managers {
             let nodes = defined.attributes.replicas();
-            if nodes.is_empty() || held.contains(name) || host.is_removed() {
+            if nodes.is_empty() || held.contains(name) || host.is_removed() || !is_confirmed {
                 continue;
             }
             let directory = store_files::directory(&host.config().node.data_dir, name);
@@ -80,6 +98,7 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
         }
         tokio::select! {
             Ok(()) = definitions.changed() => {}
+            Ok(()) = confirmed.changed() => {}
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
@@ -145,7 +164,8 @@ pub async fn check_nodes(
         host.metadata().members().await.members,
         &host.config().node.name,
     );
-    let before = host.replica_nodes(name);
+    let (before, sites) = (host.replica_nodes(name), host.metadata().sites());
+    sites.check_counts(nodes)?;
     for wanted in nodes {
         let Some(found) = members.iter().find(|m| m.member.name == *wanted) else {
             let names: Vec<&str> = members.iter().map(|m| m.member.name.as_str()).collect();
@@ -154,7 +174,8 @@ pub async fn check_nodes(
                 names.join(", ")
             ));
         };
-        if !found.reachable && wanted != own && !before.contains(wanted) {
+        let is_needed = wanted != own && !sites.is_remote(found.member.id);
+        if !found.reachable && is_needed && !before.contains(wanted) {
             return Err(format!("node {wanted} is not reachable; start it first"));
         }
         let is_new = !before.contains(wanted) && (wanted != own || !before.is_empty());

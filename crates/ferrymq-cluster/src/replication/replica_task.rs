@@ -14,7 +14,7 @@ use tracing::{error, info, warn};
 
 use super::copies::{self, CopyState, CopySummary};
 use super::directory::ReplicaDirectory;
-use super::placement::wanted;
+use super::placement::{remote, voting, wanted};
 use super::registry::{Fault, Order};
 use super::roles::{Duties, Exit, Roles};
 use super::{check_empty_recovery, check_no_majority, has_quorum_elsewhere};
@@ -132,7 +132,12 @@ impl ReplicaTask {
             .queue_managers
             .get(name)
             .is_some_and(|q| q.node == own);
-        match self.replication.replicas().survey(name.as_str(), &wanted).await {
+        // One that runs is no backup, so its conversion need not wait for the other site.
+        let asked = match self.duties.engine {
+            Some(_) => voting(&self.replication, name),
+            None => wanted.clone(),
+        };
+        match self.replication.replicas().survey(name.as_str(), &asked).await {
             Survey::NoGroup if is_home && wanted.contains(&own) => Ok(Some(Start::Found)),
             Survey::NoGroup => Err(Setback::Failed("this node has a restored copy, and no replica has any data; continue from it with `ferrymq replica recover`".into())),
             Survey::Exists => Err(Setback::Unusable("its store is a single copy, such as a restored backup, but the queue manager has replicas".into())),
@@ -201,6 +206,7 @@ impl ReplicaTask {
         let mut config = ReplicaConfig::new(name.to_string(), id.unwrap_or_default());
         config.election_timeout = replication.host().config().replication.election_timeout.0;
         config.wanted = wanted(replication, name);
+        config.remote = remote(replication, &config.wanted);
         config.client_address = replication.host().client_address();
         config.amqp_address = replication
             .host()

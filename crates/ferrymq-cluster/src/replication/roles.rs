@@ -14,7 +14,7 @@ use tracing::{error, info, warn};
 
 use super::damage::DamageHistory;
 use super::other_groups::SharedView;
-use super::placement::wanted;
+use super::placement::{remote, voting, wanted};
 use super::registry::{Fault, Order};
 use super::sick_leader::{Peer, SickLeaderPolicy};
 use super::status::node_name;
@@ -197,9 +197,12 @@ impl Roles<'_> {
         loop {
             let nodes = wanted(self.replication, self.name);
             // While a node rejoins, its name is missing for a moment. The group must not shrink for that.
-            if nodes != told && nodes.len() == host.replica_nodes(self.name).len() {
-                self.replica.set_wanted(nodes.clone());
-                told = nodes;
+            if nodes.len() == host.replica_nodes(self.name).len() {
+                self.replica.set_remote(remote(self.replication, &nodes));
+                if nodes != told {
+                    self.replica.set_wanted(nodes.clone());
+                    told = nodes;
+                }
             }
             let mut seen = group.borrow_and_update().clone();
             shared.update(seen.clone());
@@ -438,19 +441,17 @@ impl Roles<'_> {
         }
     }
 
-    /// Resolves when this node is no longer in `REPLICAS`, and one that is can take over.
+    /// Resolves when this node is no longer to vote, and one that is can take over. It is the first such node of `REPLICAS`.
     async fn wanted_successor(&self) -> String {
         loop {
             next_poll().await;
-            let nodes = wanted(self.replication, self.name);
-            if !nodes.contains(&self.replication.host().config().node_id())
-                && let Some(member) = self
-                    .replica
-                    .status()
-                    .members
-                    .iter()
-                    .find(|m| can_take_over(m) && m.sick.is_none() && nodes.contains(&m.node))
-            {
+            let nodes = voting(self.replication, self.name);
+            if nodes.contains(&self.replication.host().config().node_id()) {
+                continue;
+            }
+            let status = self.replica.status();
+            let mut members = nodes.iter().filter_map(|node| status.member(*node));
+            if let Some(member) = members.find(|m| can_take_over(m) && m.sick.is_none()) {
                 return node_name(self.replication, member.node);
             }
         }

@@ -1,5 +1,7 @@
 //! The state of a replicated queue manager, as operators and clients are told it.
 
+use std::time::Duration;
+
 use ferrymq_channel::{Address, parse_connection_name};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_replica::{GroupStatus, Role};
@@ -31,11 +33,14 @@ pub struct ReplicaStatus {
     /// Where AMQP clients reach it, if that is known.
     pub amqp_address: Option<Target>,
     pub role: Role,
+    /// Whether it is a learner outside the active site.
+    pub is_recovery: bool,
     pub connected: bool,
     /// Whether it is active, or has caught up and could take over with a healthy disk.
     pub in_sync: bool,
     pub lag_entries: u64,
     pub lag_bytes: u64,
+    pub lag: Duration,
     pub problem: Option<String>,
 }
 
@@ -51,16 +56,21 @@ impl ReplicationStatus {
             .members
             .iter()
             .find(|m| Some(m.node) == group.active && m.connected && !m.client_address.is_empty());
+        let sites = replication.host().metadata().sites();
+        // A queue manager without a replica in the active site has no recovery copies.
+        let stays = group.members.iter().all(|it| sites.is_remote(it.node));
         let replicas = group.members.iter().map(|member| ReplicaStatus {
             node: node_name(replication, member.node),
             address: member.client_address.clone(),
             amqp_address: member.amqp_address.parse().ok(),
             role: member.role,
+            is_recovery: member.role == Role::Learner && sites.is_remote(member.node) && !stays,
             connected: member.connected,
             in_sync: member.in_sync
                 && (member.role == Role::Active || (member.electable && member.sick.is_none())),
             lag_entries: member.lag_entries,
             lag_bytes: member.lag_bytes,
+            lag: member.lag,
             problem: member.problem.clone(),
         });
         Self {
@@ -92,23 +102,36 @@ impl Replication {
     pub fn replica_set(&self, name: &QueueManagerName) -> Option<pb::ReplicaSet> {
         let status = self.status(name)?;
         let configured_nodes = self.host().replica_nodes(name);
+        let sites = self.host().metadata().sites();
+        let has_sites = sites.are_several();
+        let site = |node: &str| {
+            has_sites
+                .then(|| sites.of_name(node))
+                .flatten()
+                .unwrap_or("")
+                .to_owned()
+        };
         let members = status.replicas.into_iter().map(|replica| pb::Replica {
             role: match replica.role {
                 Role::Active if status.quorum => "active",
                 Role::Active | Role::Replica => "replica",
+                Role::Learner if replica.is_recovery => "recovery",
                 Role::Learner => "learner",
             }
             .to_owned(),
+            site: site(&replica.node),
             node: replica.node,
             connected: replica.connected,
-            in_sync: replica.in_sync && replica.role != Role::Learner,
+            in_sync: replica.in_sync && (replica.role != Role::Learner || replica.is_recovery),
             lag_entries: replica.lag_entries,
             lag_bytes: replica.lag_bytes,
+            lag_ms: u64::try_from(replica.lag.as_millis()).unwrap_or(u64::MAX),
             problem: replica.problem.unwrap_or_default(),
         });
         let missing = configured_nodes.iter().map(|node| pb::Replica {
             node: node.clone(),
             role: "missing".to_owned(),
+            site: site(node),
             ..pb::Replica::default()
         });
         let mut replicas: Vec<_> = members.chain(missing).collect();

@@ -15,6 +15,13 @@ use crate::catalog::ID_BIT;
 /// Dynamic queues are numbered from 1, so none has this id.
 pub(crate) const BRANCH_QUEUE: ObjectId = ObjectId::new(ID_BIT);
 
+/// The XA branch in doubt that a stored row of `queue` stands for, if it does.
+#[must_use]
+pub fn prepared_branch(queue: ObjectId, row: &MessageRow) -> Option<BranchStatus> {
+    let record = (queue == BRANCH_QUEUE).then(|| BranchRecord::from_row(row))??;
+    Some(record.status).filter(|status| status.forced.is_none())
+}
+
 const VERSION: u8 = 1;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -28,6 +28,7 @@ use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, Rest, VecDeque};
 use branches::Branches;
 use unit::{LockedMessage, bytes_of_gets, properties_of};
 
+pub use branch_record::prepared_branch;
 pub(crate) use branch_record::{BRANCH_QUEUE, BranchRecord};
 pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};
 pub(crate) use unit::{PendingReport, PendingTrigger, UnitOfWork};

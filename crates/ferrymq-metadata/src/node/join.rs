@@ -26,7 +26,7 @@ use crate::identity::{Identity, Joined, new_instance};
 use crate::node::membership::Change;
 use crate::node::{Inner, Metadata};
 use crate::peers::{CLUSTER, Introduced, was_refused};
-use crate::types::{Instance, PeerNode, instance_from_proto};
+use crate::types::{Instance, PeerNode, instance_from_proto, stored_site};
 use ferrymq_raft::Node as _;
 use ferrymq_store::with_cause;
 
@@ -226,9 +226,15 @@ impl Inner {
             certificate,
             instance: Some(instance),
             stays_learner: request.stays_learner,
+            site: stored_site(&request.site),
         };
         crate::config::check_members(&[node.member(1)], false)
             .map_err(|e| NotJoined::Request(e.to_string()))?;
+        if !node.site.is_empty() && self.command_version() < Command::VERSION_OF_SITES {
+            return Err(NotJoined::Request(
+                "a second site needs `ferrymq cluster upgrade --confirm` first".to_owned(),
+            ));
+        }
         if request.command_version < self.command_version() {
             return Err(NotJoined::Request(
                 "the cluster runs a newer release; upgrade this node".to_owned(),
@@ -310,6 +316,8 @@ pub struct Newcomer {
     pub address: String,
     /// Whether it is never to vote.
     pub stays_learner: bool,
+    /// Its site.
+    pub site: String,
 }
 
 /// Notes in `directory`, where its metadata will be, that a machine is the first node of a new cluster, which is made when it is started.
@@ -329,6 +337,7 @@ pub fn init(
         certificate,
         instance: Some(own),
         stays_learner: first.stays_learner,
+        site: stored_site(&first.site),
     };
     let members = vec![node.member(1)];
     MetadataConfig::new(cluster.clone(), 1, members, directory.to_owned())
@@ -365,6 +374,7 @@ pub async fn join(
         address: newcomer.address,
         instance: Bytes::copy_from_slice(&own),
         stays_learner: newcomer.stays_learner,
+        site: newcomer.site,
         command_version: Command::VERSION,
     });
     let cluster = token.cluster.parse();

@@ -20,6 +20,7 @@ use crate::error::MembershipError;
 use crate::node::leader::{Attempt, Miss, PAUSE, redirect};
 use crate::node::{Inner, Metadata};
 use crate::peers::PeerClient;
+use crate::sites::Sites;
 use crate::types::{PeerNode, StoredMembership, TypeConfig};
 use ferrymq_raft::Node as _;
 use ferrymq_raft::stored_membership_from_proto;
@@ -47,6 +48,8 @@ pub(crate) enum Change {
     Lead(u64),
     /// A node has another address.
     Move { node: u64, address: String },
+    /// The nodes of this site are to vote.
+    SwitchSite(String),
 }
 
 /// The leader's decision: the number of the node that a change was about, or why the change must not be made.
@@ -178,6 +181,7 @@ impl Inner {
             Change::Remove(id) => self.remove(*id, time).await,
             Change::Lead(id) => self.hand_over(*id).await,
             Change::Move { node, address } => self.set_address(*node, address, time).await,
+            Change::SwitchSite(site) => self.switch_site(site, time).await,
         };
         if let Ok(Ok(node)) = &changed {
             let what = change.word();
@@ -197,6 +201,9 @@ impl Inner {
         if let Some((id, _)) = members.nodes().find(|(_, n)| same(n)) {
             // Asked again, since the answer was lost.
             return Ok(Ok(*id));
+        }
+        if let Err(why) = Sites(Arc::clone(&members)).check_join(node.site(), replaces) {
+            return refused(why);
         }
         if let Some(old) = replaces.filter(|old| members.get_node(old).is_some())
             && let Err(why) = self.remove(old, time).await?
@@ -333,7 +340,7 @@ impl Inner {
     }
 
     /// How a change of the membership ended.
-    fn ended<T, E>(
+    pub(super) fn ended<T, E>(
         &self,
         id: u64,
         ended: Result<Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>, E>,
@@ -402,24 +409,26 @@ impl Inner {
         metrics.current_leader == Some(self.config.node)
     }
 
+    /// Whether a node answers this one, which leads, and has nearly all of its log.
+    pub(super) fn has_caught_up(&self, metrics: &Raft, id: u64) -> bool {
+        let matched = metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
+        let reach = matched.map(|it| it.index.saturating_add(VOTER_LAG_MAX));
+        id == self.config.node || (reach >= metrics.last_log_index && self.answers(metrics, id))
+    }
+
     /// The learner that is to vote next, if this node leads.
     fn next_voter(&self, metrics: &Raft) -> Option<u64> {
-        let matched = metrics.replication.as_ref()?;
         let members = &metrics.membership_config;
         let voters: BTreeSet<u64> = members.voter_ids().collect();
         if !self.leads(metrics) || voters.len() >= VOTERS_MAX {
             return None;
         }
-        let last = metrics.last_log_index?;
-        let has_caught_up = |id: &u64| {
-            let index = matched.get(id).and_then(|m| m.as_ref()).map(|m| m.index);
-            index.is_some_and(|i| i.saturating_add(VOTER_LAG_MAX) >= last)
-        };
-        let mut learners = members
-            .nodes()
-            .filter(|(id, node)| !node.stays_learner && !voters.contains(*id));
+        let sites = Sites(Arc::clone(members));
+        let mut learners = members.nodes().filter(|(id, node)| {
+            !node.stays_learner && !voters.contains(*id) && !sites.is_remote(**id)
+        });
         learners
-            .find(|(id, _)| has_caught_up(id) && self.answers(metrics, **id))
+            .find(|(id, _)| self.has_caught_up(metrics, **id))
             .map(|(id, _)| *id)
     }
 
@@ -432,13 +441,16 @@ impl Inner {
 
     async fn finish_change(&self) {
         let _one_at_a_time = self.changes.lock().await;
-        if !self.has_unfinished_change(&self.metrics()) {
+        let metrics = self.metrics();
+        if !self.has_unfinished_change(&metrics) {
             return;
         }
+        // Voters that lose their vote leave the cluster, except in a switch of sites.
+        let retains = Sites(metrics.membership_config).have_remote_voters();
         // No change of its own, so it is harmless if the metrics lag.
         let finishing = self
             .raft
-            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), retains);
         if let Ok(Ok(_)) = timeout(self.config.propose_timeout, finishing).await {
             tracing::info!(
                 id = "FMQ9510I",
@@ -454,6 +466,19 @@ impl Inner {
             let now = metrics.borrow_watched().clone();
             if self.has_unfinished_change(&now) {
                 self.finish_change().await;
+                sleep(PAUSE).await;
+                continue;
+            }
+            let sites = Sites(Arc::clone(&now.membership_config));
+            if self.leads(&now) && sites.have_remote_voters() {
+                // A new cluster begins with all its nodes as voters.
+                let one_at_a_time = self.changes.lock().await;
+                let sites = Sites(self.metrics().membership_config);
+                drop(
+                    self.switch_site(sites.active(), self.config.propose_timeout)
+                        .await,
+                );
+                drop(one_at_a_time);
                 sleep(PAUSE).await;
                 continue;
             }
@@ -488,6 +513,7 @@ impl Change {
             Self::Remove(_) => "leaves",
             Self::Lead(_) => "leads",
             Self::Move { .. } => "has another address",
+            Self::SwitchSite(_) => "is in the active site",
         }
     }
 
@@ -501,6 +527,7 @@ impl Change {
             }),
             Self::Remove(id) => Pb::Remove(*id),
             Self::Lead(id) => Pb::Lead(*id),
+            Self::SwitchSite(site) => Pb::SwitchSite(site.clone()),
             Self::Move { node, address } => {
                 let moved = PeerNode {
                     address: address.clone(),
@@ -529,6 +556,7 @@ impl Change {
                 }
                 Pb::Remove(id) => Self::Remove(id),
                 Pb::Lead(id) => Self::Lead(id),
+                Pb::SwitchSite(site) => Self::SwitchSite(site),
                 Pb::Move(node) => Self::Move {
                     node: node.id,
                     address: node.address,

@@ -10,6 +10,7 @@ mod peer_access;
 pub(crate) mod propose;
 mod records;
 pub(crate) mod service;
+mod site_switch;
 pub(crate) mod status;
 mod tasks;
 mod versions;
@@ -52,7 +53,7 @@ use crate::shortage::Shortage;
 use crate::state::{AppliedDefinitions, SnapshotDirectory, StateMachine};
 use crate::storage::Opened;
 use crate::store::StateStore;
-use crate::types::{PeerNode, StoredMembership, TypeConfig};
+use crate::types::{PeerNode, StoredMembership, TypeConfig, stored_site};
 use crate::users::Users;
 
 /// Snapshots that are received at once.
@@ -338,8 +339,16 @@ impl Metadata {
 
     /// Makes a cluster in which all configured nodes vote, unless this node is part of one.
     async fn make_cluster(&self) -> Result<(), InitializeError> {
-        let members = self.inner.config.members.iter();
-        let nodes: BTreeMap<u64, PeerNode> = members.map(|m| (m.id, m.into())).collect();
+        let config = &self.inner.config;
+        let node = |member: &Member| PeerNode {
+            site: config
+                .sites
+                .get(&member.id)
+                .map(|it| stored_site(it))
+                .unwrap_or_default(),
+            ..member.into()
+        };
+        let nodes = BTreeMap::from_iter(config.members.iter().map(|m| (m.id, node(m))));
         match self.inner.raft.initialize(nodes).await {
             Ok(()) | Err(RaftError::APIError(RaftInitializeError::NotAllowed(_))) => Ok(()),
             Err(error) => Err(InitializeError::Stopped(error.to_string())),

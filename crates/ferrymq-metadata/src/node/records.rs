@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 
-use ferrymq_objects::Command;
+use ferrymq_objects::{Command, CommandError};
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::{ClusterName, HomeChange};
 
@@ -70,6 +70,27 @@ impl Metadata {
         let encoded = ferrymq_proto::homes::encode_proposal(version, cluster, changes);
         let outcome = self.inner.propose_encoded(encoded.into()).await?;
         Ok((outcome.index, outcome.words == [CHANGED]))
+    }
+
+    /// Uses or retires a key, and returns whether that took effect.
+    ///
+    /// # Errors
+    /// As [`Metadata::propose`].
+    pub async fn change_keys(
+        &self,
+        change: pb::placement_proposal::Change,
+    ) -> Result<bool, ProposeError> {
+        let version = Command::VERSION_OF_ENCRYPTION;
+        if self.inner.command_version() < version {
+            return Err(CommandError::NotYet { version }.into());
+        }
+        let proposal = pb::PlacementProposal {
+            version,
+            change: Some(change),
+            ..pb::PlacementProposal::default()
+        };
+        let encoded = proposal.encode_to_vec().into();
+        Ok(self.inner.propose_encoded(encoded).await?.words == [CHANGED])
     }
 
     /// Makes a change, and returns whether it took effect. `proposal.version` is filled in.

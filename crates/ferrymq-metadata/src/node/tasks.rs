@@ -30,6 +30,7 @@ pub(super) fn start(inner: &Arc<Inner>, crowding: watch::Receiver<u64>) -> JoinS
     tasks.spawn(follow_learners(Arc::clone(inner)));
     tasks.spawn(yield_during_shortage(Arc::clone(inner)));
     tasks.spawn(yield_when_stalled(Arc::clone(inner)));
+    tasks.spawn(yield_when_demoted(Arc::clone(inner)));
     tasks.spawn(Arc::clone(inner).recover_voter());
     tasks.spawn(Arc::clone(inner).promote());
     tasks.spawn(addresses::announce(Arc::clone(inner)));
@@ -120,6 +121,27 @@ async fn yield_when_stalled(inner: Arc<Inner>) {
             if inner.metrics().last_applied == applied && !hand_over(&inner, next).await {
                 return;
             }
+        }
+    }
+}
+
+/// Lets a voter lead after a switch of sites. openraft keeps a leader in office that has become a learner.
+async fn yield_when_demoted(inner: Arc<Inner>) {
+    let (mut server, own) = (inner.raft.server_metrics(), inner.config.node);
+    loop {
+        let now = server.borrow_watched().clone();
+        let votes = now
+            .committed_membership_config
+            .voter_ids()
+            .any(|id| id == own)
+            || now.membership_config.voter_ids().any(|id| id == own);
+        if now.current_leader == Some(own) && !votes {
+            if !hand_over(&inner, successors(&inner).first()).await {
+                return;
+            }
+            tokio::time::sleep(inner.config.election_timeout).await;
+        } else if server.changed().await.is_err() {
+            return;
         }
     }
 }

@@ -39,10 +39,9 @@ fn invalid_node_lists_are_refused() {
     assert!(!bench.qm1().attributes.is_replicated());
     bench.must("ALTER QMGR REPLICAS(a,b,c,d,e)");
     for (nodes, cause) in [
-        ("a,b", "3 to survive the loss of one node"),
-        ("a,b,c,d", "1, 3 or 5 nodes"),
         ("a,b,a", "different node names"),
-        ("a,b,c,d,e,f,g", "at most 5"),
+        ("a,b,c,d,e,f,g", "1, 3 or 5 nodes"),
+        ("a,b,c,d,e,f,g,h,i,j,k,l", "at most 10"),
         ("' '", "name one node"),
     ] {
         let answer = bench.run(&format!("ALTER QMGR REPLICAS({nodes})"));

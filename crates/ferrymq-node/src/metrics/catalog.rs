@@ -63,6 +63,9 @@ metrics! {
     Gauge replica_in_sync: "1 if the replica could take over now, as the active one sees it",
     Gauge replica_lag_bytes: "Log bytes that the replica lacks, as the active one sees it",
     Gauge replica_lag_entries: "Log entries that the replica lacks, as the active one sees it",
+    Gauge site_lag_seconds: "Age of the oldest commit that a copy in the recovery site lacks; a copy that is cut off counts from its last contact",
+    Gauge site_lag_bytes: "Log bytes that a copy in the recovery site lacks",
+    Gauge site_in_sync: "1 if a copy in the recovery site is ready for a planned switch",
     Counter replica_faults: "Stores of the replica on this node that were found damaged, or diverged from the other replicas",
 
     // Queues and subscriptions

@@ -1,6 +1,7 @@
 //! Metrics of the node: its health, its view of the cluster, its listeners, certificates and stores.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ferrymq_cluster::backup::LastBackups;
 use ferrymq_cluster::node::{Node, health};
@@ -149,7 +150,18 @@ fn replicas(replication: &Replication, out: &mut Reading) {
             let count = replication.registry().faults(&name, fault);
             out.add(Metric::replica_faults, &[("kind", kind)], count);
         }
-        for replica in set.replicas.iter().filter(|_| is_active) {
+        let own = &replication.host().config().node.name;
+        let copies = set.replicas.iter().filter(|it| it.is_recovery());
+        for copy in copies.filter(|it| is_active || it.node == *own) {
+            let (labels, lag) = (
+                [("replica", copy.node.as_str())],
+                Duration::from_millis(copy.lag_ms),
+            );
+            out.add(Metric::site_lag_seconds, &labels, lag.as_secs_f64());
+            out.add(Metric::site_lag_bytes, &labels, copy.lag_bytes);
+            out.add(Metric::site_in_sync, &labels, copy.in_sync);
+        }
+        for replica in set.voting().filter(|_| is_active) {
             let labels = [("replica", replica.node.as_str())];
             out.add(Metric::replica_in_sync, &labels, replica.in_sync);
             out.add(Metric::replica_lag_bytes, &labels, replica.lag_bytes);

@@ -201,7 +201,7 @@ impl Definitions {
             Action::AlterQueueManager { attributes } => {
                 let mut altered = queue_manager.attributes.clone();
                 altered.set_all(attributes)?;
-                altered.check_replicas(&queue_manager.attributes)?;
+                altered.check_replicas(&queue_manager.attributes, rules.allows_sites)?;
                 altered.altered = now;
                 Arc::make_mut(queue_manager).attributes = altered;
                 Ok(Applied::QueueManagerAltered)

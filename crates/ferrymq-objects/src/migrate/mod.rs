@@ -37,7 +37,7 @@ const PERSISTENT_DEFAULTS: u32 = 14;
 /// `PUTAUT(PUTTER)`, which the default receivers have.
 const PUTTER_CHECKS: u32 = 14;
 
-/// How commands are applied under the enabled command version. Everything is true from [`Command::VERSION_MIN`] on.
+/// How commands are applied under the enabled command version. All but `allows_sites` are true from [`Command::VERSION_MIN`] on.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules {
     pub(crate) records_authors: bool,
@@ -49,12 +49,15 @@ pub(crate) struct Rules {
     /// Copies of a shared queue get its times.
     pub(crate) keeps_times: bool,
     pub(crate) naming: Naming,
+    /// `REPLICAS` may list the nodes of two sites.
+    pub(crate) allows_sites: bool,
 }
 
 impl Rules {
     pub(crate) const fn of(version: u32) -> Self {
         Self {
             records_authors: version >= AUTHORS,
+            allows_sites: version >= Command::VERSION_OF_SITES,
             checks_queues: version >= DUMPS,
             allows_blank_receivers: version >= IBM_DEFAULTS,
             creates_retained_queue: version >= RETAINED,
@@ -84,6 +87,12 @@ impl Command {
 
     /// The first version that writes revision 2 of a store: puts, gets and causes in the message log.
     pub const VERSION_OF_STORE_REVISION_2: u32 = 14;
+
+    /// The first version with a second site.
+    pub const VERSION_OF_SITES: u32 = 14;
+
+    /// The first version with encrypted messages. They belong to revision 2 of a store.
+    pub const VERSION_OF_ENCRYPTION: u32 = 14;
 
     /// The first version in which `STREAMQ` copies messages.
     pub const VERSION_OF_STREAMING: u32 = 14;

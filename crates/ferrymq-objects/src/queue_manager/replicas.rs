@@ -13,11 +13,11 @@ use crate::queue_manager::keys;
 /// The keyword of the queue manager attribute that lists the nodes of its replicas.
 pub const REPLICAS: &str = "REPLICAS";
 
-/// The most replicas that a queue manager can have.
-pub const REPLICAS_MAX: usize = 5;
+/// The most replicas that a queue manager can have in one site.
+const REPLICAS_MAX: usize = 5;
 
 pub(crate) const NODE_NAMES: AttributeForm = AttributeForm::List {
-    items: REPLICAS_MAX,
+    items: 2 * REPLICAS_MAX,
     item: 255,
 };
 
@@ -37,8 +37,12 @@ impl QueueManagerAttributes {
         !self.replicas().is_empty()
     }
 
-    /// Checks `REPLICAS` after a change. The proposing node checks that the names are cluster members.
-    pub(crate) fn check_replicas(&self, before: &Self) -> Result<(), AttributeError> {
+    /// Checks `REPLICAS` after a change. The proposing node checks that the names are cluster members, and how many are in each site.
+    pub(crate) fn check_replicas(
+        &self,
+        before: &Self,
+        allows_sites: bool,
+    ) -> Result<(), AttributeError> {
         let nodes = self.replicas();
         let distinct: BTreeSet<_> = nodes.iter().filter(|node| !node.is_empty()).collect();
         let allowed = match nodes.len() {
@@ -47,7 +51,8 @@ impl QueueManagerAttributes {
                 "at least one node for a replicated queue manager; name one node to keep a single copy"
             }
             count if count != distinct.len() => "a list of different node names",
-            count if count.is_multiple_of(2) => {
+            count if allows_sites && count.is_multiple_of(2) => return Ok(()),
+            count if count.is_multiple_of(2) || count > REPLICAS_MAX => {
                 "1, 3 or 5 nodes. Name 1 for a single copy, 3 to survive the loss of one node, or 5 to survive the loss of two"
             }
             _ => return Ok(()),

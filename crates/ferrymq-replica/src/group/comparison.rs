@@ -1,4 +1,4 @@
-//! The leader compares the stored rows of all voters in the background, one range at a time.
+//! The leader compares the stored rows of all replicas in the background, one range at a time.
 //!
 //! Nothing pauses for it. The leader reads a range before and after the others do, and judges only the rows that were the same both
 //! times. A row that differs twice in the same way is a real difference, and the value that a majority has is the right one.
@@ -56,12 +56,13 @@ pub(super) async fn run(replica: &Replica) -> ! {
     }
 }
 
-/// The other voters that are in sync or wait for a verdict; none unless this replica leads.
+/// The other voters and remote copies that are in sync or wait for a verdict; none unless this replica leads.
 fn followers(replica: &Replica) -> Followers {
     let status = replica.status();
     let members = status.members.iter().filter(|member| {
         status.is_from_leader()
-            && member.role == Role::Replica
+            && member.node != status.node
+            && (member.role == Role::Replica || replica.is_remote(member.node))
             && (member.in_sync
                 || (member.connected && replica.local().contacts.is_disputed(member.replica)))
     });
@@ -205,7 +206,7 @@ fn differences(
     differing.map(|key| (*key, by_replica(key))).collect()
 }
 
-/// Stops the replicas whose row is not that of a majority. Returns whether there is a majority.
+/// Stops the replicas whose row is not that of a majority of the voters. Returns whether there is a majority.
 fn judge(
     replica: &Replica,
     table: Table,
@@ -214,10 +215,13 @@ fn judge(
 ) -> bool {
     let (contacts, voters) = (
         &replica.local().contacts,
-        replica.metrics().membership_config.voter_ids().count(),
+        BTreeSet::from_iter(replica.metrics().membership_config.voter_ids()),
     );
     let is_right = |digest: &Option<u64>| {
-        digests.values().filter(|other| *other == digest).count() > voters / 2
+        let equal = digests
+            .iter()
+            .filter(|(id, other)| *other == digest && voters.contains(id));
+        equal.count() > voters.len() / 2
     };
     let others = |digest: Option<&Option<u64>>| -> BTreeSet<u64> {
         digests

@@ -28,6 +28,8 @@ pub struct ReplicaConfig {
     pub election_timeout: Duration,
     /// The ids of the nodes that should have a replica.
     pub wanted: Vec<u64>,
+    /// The ids of the nodes outside the active site. Their replicas do not vote, and delay no commit.
+    pub remote: Vec<u64>,
     /// `host:port` where clients reach this node. Other replicas redirect to it.
     pub client_address: String,
     /// `host:port` where AMQP clients reach this node; empty if they cannot, or if that is unknown.
@@ -43,6 +45,7 @@ impl ReplicaConfig {
             qmgr_id: qmgr_id.into(),
             election_timeout: ELECTION_TIMEOUT,
             wanted: Vec::new(),
+            remote: Vec::new(),
             client_address: String::new(),
             amqp_address: String::new(),
         }

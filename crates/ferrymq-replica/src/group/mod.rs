@@ -11,6 +11,7 @@ mod answer;
 mod append;
 mod batch;
 mod beat;
+mod commit_times;
 mod comparison;
 mod config;
 mod contacts;

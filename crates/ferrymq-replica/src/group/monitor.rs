@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::{ChangeMembers, Instant as _};
+use openraft::{ChangeMembers, Instant as _, LogIdOptionExt as _};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use ferrymq_proto::replica_v1 as pb;
@@ -16,6 +16,7 @@ use ferrymq_raft::purge;
 
 use super::answer::Answer;
 use super::beat::next_beat;
+use super::commit_times::CommitTimes;
 use super::error::Ended;
 use super::membership::Change;
 use super::recovery::{Recovery, raise_term};
@@ -44,6 +45,7 @@ pub(super) async fn run(replica: &Replica) -> Ended {
         polls: FuturesUnordered::new(),
         change: FuturesUnordered::new(),
         commits: VecDeque::new(),
+        commit_times: CommitTimes::default(),
         has_polled_all: false,
         recovery: Recovery::default(),
         reviewed_at: Instant::now(),
@@ -78,6 +80,7 @@ struct Monitor<'a> {
     change: FuturesUnordered<BoxFuture<'a, ()>>,
     /// Samples of the committed log id during the last [`LAG_MAX`].
     commits: VecDeque<(Instant, Option<LogId>)>,
+    commit_times: CommitTimes,
     has_polled_all: bool,
     recovery: Recovery,
     reviewed_at: Instant,
@@ -183,8 +186,16 @@ impl Monitor<'_> {
         if let Some(ended) = diverged.or_else(|| view.verdict()) {
             return Err(ended);
         }
-        let (previous, mut status) = (replica.status(), view.status());
+        let (previous, mut status) = (replica.status(), view.status(&self.commit_times));
         keep_addresses(&previous, &mut status);
+        if status.quorum {
+            let lag = status.members.iter().map(|it| it.lag_entries).max();
+            let end = metrics.local_committed.next_index();
+            self.commit_times
+                .forget(end.saturating_sub(lag.unwrap_or(0)));
+        } else {
+            grow_remote_lag(replica, (&previous, &mut status), elapsed);
+        }
         log_changes(&local.config.qmgr, &previous, &status);
         let members = metrics.membership_config.membership();
         let ids = members.nodes().map(|(id, _)| *id);
@@ -231,6 +242,7 @@ impl Monitor<'_> {
     }
 
     fn sync_mark(&mut self, committed: Option<LogId>) -> Option<LogId> {
+        self.commit_times.record(committed.next_index());
         self.commits.retain(|(at, _)| at.elapsed() <= LAG_MAX);
         self.commits.push_back((Instant::now(), committed));
         self.commits.front()?.1
@@ -271,6 +283,23 @@ fn keep_addresses(old: &GroupStatus, new: &mut GroupStatus) {
         {
             member.client_address.clone_from(&known.client_address);
             member.amqp_address.clone_from(&known.amqp_address);
+        }
+    }
+}
+
+/// A copy that does not hear from the active site must assume that commits go on there.
+fn grow_remote_lag(
+    replica: &Replica,
+    (old, new): (&GroupStatus, &mut GroupStatus),
+    elapsed: Duration,
+) {
+    for member in new
+        .members
+        .iter_mut()
+        .filter(|it| replica.is_remote(it.node))
+    {
+        if let Some(known) = old.member(member.node) {
+            (member.lag, member.lag_bytes) = (known.lag + elapsed, known.lag_bytes);
         }
     }
 }
@@ -346,12 +375,18 @@ async fn try_change_membership(replica: &Replica, change: Change) -> Result<(), 
             raft.change_membership(ChangeMembers::RemoveNodes([id].into()), false)
                 .await?;
         }
-        Change::SetVoters(voters) => {
+        Change::SetVoters {
+            voters,
+            keeps_former,
+        } => {
             let changed = raft
-                .change_membership(ChangeMembers::ReplaceAllVoters(voters), false)
+                .change_membership(ChangeMembers::ReplaceAllVoters(voters), keeps_former)
                 .await?;
             let members = changed.membership.unwrap_or_default();
-            let nodes: BTreeSet<u64> = members.nodes().map(|(_, on)| on.node).collect();
+            let nodes: BTreeSet<u64> = members
+                .voter_ids()
+                .filter_map(|id| Some(members.get_node(&id)?.node))
+                .collect();
             tracing::info!(
                 id = "FMQ9821I",
                 qmgr,

@@ -179,7 +179,13 @@ impl NetStreamAppend<TypeConfig> for Peer {
                 if peer.local.elections.pauses_heartbeats() {
                     return Ok(stream::empty().boxed());
                 }
-                let time = option.hard_ttl();
+                // The other site may be further away than one interval.
+                let is_remote = peer.local.remote.lock().contains(&peer.node);
+                let time = if is_remote {
+                    peer.local.config.stall_max()
+                } else {
+                    option.hard_ttl()
+                };
                 let results = input.then(move |request| async move {
                     let answer = tokio::time::timeout(time, peer.heartbeat(request)).await;
                     answer

@@ -158,7 +158,7 @@ impl Recovery {
         let silent = replica
             .wanted()
             .into_iter()
-            .find(|node| !answered.contains(node));
+            .find(|node| !answered.contains(node) && !replica.is_remote(*node));
         if let Some(node) = silent.filter(|_| !voter.may_follow()) {
             voters.insert(NOBODY);
             nodes.insert(NOBODY, node);

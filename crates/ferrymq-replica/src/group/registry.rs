@@ -99,6 +99,7 @@ impl Replicas {
         let group = founding::prepare(&store, node, start, superseded).await;
         let local = Local {
             elections: Elections::new(config.timing(), store.replica_id()),
+            remote: Mutex::new(config.remote.iter().copied().collect()),
             config,
             node,
             group: group.map_err(ReplicaError::start)?,

@@ -52,6 +52,8 @@ pub(super) struct Local {
     pub(super) elections: Elections<TypeConfig>,
     /// When a reply last asked for proof of leadership.
     pub(super) last_proof: LastTime,
+    /// The current value of [`ReplicaConfig::remote`].
+    pub(super) remote: Mutex<BTreeSet<u64>>,
 }
 
 impl Local {
@@ -146,6 +148,14 @@ impl Replica {
     pub fn set_wanted(&self, nodes: Vec<u64>) {
         *self.0.wanted.lock() = nodes.into_iter().collect();
         self.0.changed.notify_one();
+    }
+
+    /// Sets [`ReplicaConfig::remote`]. The leader changes the voters to match, and stays in office until it hands over.
+    pub fn set_remote(&self, nodes: Vec<u64>) {
+        let nodes = BTreeSet::from_iter(nodes);
+        if std::mem::replace(&mut *self.local().remote.lock(), nodes.clone()) != nodes {
+            self.0.changed.notify_one();
+        }
     }
 
     /// Sets whether this replica stands for election and accepts a transfer. It votes either way.
@@ -408,6 +418,22 @@ impl Replica {
 
     pub(super) fn wanted(&self) -> BTreeSet<u64> {
         self.0.wanted.lock().clone()
+    }
+
+    pub(super) fn remote(&self) -> BTreeSet<u64> {
+        self.local().remote.lock().clone()
+    }
+
+    pub(super) fn is_remote(&self, node: u64) -> bool {
+        self.local().remote.lock().contains(&node)
+    }
+
+    /// A copy in the other site takes nothing that its node's definitions do not cover: after the loss of the active site, it
+    /// could not be used. `None` stands for a snapshot.
+    pub(super) async fn wait_for_definitions(&self, note: Option<&[u8]>) {
+        if self.is_remote(self.local().node) {
+            self.local().links.transport().definitions_for(note).await;
+        }
     }
 
     pub(super) fn is_electable(&self) -> bool {

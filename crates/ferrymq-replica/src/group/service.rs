@@ -5,6 +5,7 @@ use std::io;
 use bytes::Bytes;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{StreamExt as _, stream};
+use openraft::EntryPayload;
 use tonic::{Request, Response, Status, Streaming};
 
 use ferrymq_proto::replica_v1 as pb;
@@ -139,6 +140,14 @@ impl BatchService for PeerService {
     }
 }
 
+fn last_note(request: &Append) -> Option<&[u8]> {
+    let mut entries = request.entries.iter().rev();
+    entries.find_map(|entry| match &entry.payload {
+        EntryPayload::Normal(command) => command.header().note.as_deref(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => None,
+    })
+}
+
 /// The next request of a stream, once the store has room for it: any storage error would stop Raft.
 async fn next_append(
     replica: &Replica,
@@ -154,9 +163,15 @@ async fn next_append(
             consensus::hear_leader(&Member(replica), request.vote);
             if !request.entries.is_empty() {
                 // The leader gives the stream up after this time and opens another.
-                let room =
-                    tokio::time::timeout(local.config.stall_max(), local.store.wait_for_room());
-                room.await.ok()?;
+                let ready = async {
+                    if let Some(note) = last_note(&request) {
+                        replica.wait_for_definitions(Some(note)).await;
+                    }
+                    local.store.wait_for_room().await;
+                };
+                tokio::time::timeout(local.config.stall_max(), ready)
+                    .await
+                    .ok()?;
             }
             Some(request)
         }
@@ -299,6 +314,7 @@ impl ReplicaService for PeerService {
     ) -> Result<Response<pb::InstallSnapshotResponse>, Status> {
         let (replica, message) = self.admit(request).await?;
         let vote = required_vote(message.vote.filter(|vote| vote.committed))?;
+        replica.wait_for_definitions(None).await;
         // In a task, so that the files stay locked to the end even if the caller disconnects.
         let installed = tokio::spawn(install(replica, message.transfer, vote)).await;
         let vote = installed.map_err(stopped)?.map_err(Status::aborted)?;

@@ -1,5 +1,7 @@
 //! The state of a group as operators see it.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use prost::Message as _;
 
@@ -18,7 +20,7 @@ pub struct GroupStatus {
     pub quorum: bool,
     /// The epoch of the last takeover.
     pub epoch: u64,
-    /// Whether the voters are exactly the replicas of the wanted nodes. False without a quorum.
+    /// Whether the voters are exactly the replicas of the wanted nodes in the active site. False without a quorum.
     pub settled: bool,
     /// One for each node that has or should have a replica, ordered by node id.
     pub members: Vec<MemberStatus>,
@@ -41,6 +43,8 @@ pub struct MemberStatus {
     pub lag_entries: u64,
     /// The size of those entries that are still in the leader's journal.
     pub lag_bytes: u64,
+    /// The age of the oldest committed entry that it lacks.
+    pub lag: Duration,
     /// Why it does not keep up, if that is known.
     pub problem: Option<String>,
     /// `host:port` where clients reach its node; empty if unknown.
@@ -92,6 +96,7 @@ impl MemberStatus {
             amqp_address: self.amqp_address.clone(),
             sick: self.sick.clone(),
             electable: self.electable,
+            lag_ms: u64::try_from(self.lag.as_millis()).unwrap_or(u64::MAX),
             copy: self.copy.map(|copy| pb::CopyStatus {
                 empty: copy.is_empty,
                 recovering: copy.is_recovering,
@@ -110,6 +115,7 @@ impl MemberStatus {
             amqp_address: details.amqp_address.clone(),
             sick: details.sick.clone(),
             electable: details.electable,
+            lag: Duration::from_millis(details.lag_ms),
             copy: details.copy.map(|copy| CopyStatus {
                 is_empty: copy.empty,
                 is_recovering: copy.recovering,
@@ -129,7 +135,7 @@ pub enum Role {
     Active,
     /// Any other voter.
     Replica,
-    /// It is being built and does not count towards a majority.
+    /// It is being built, or is outside the active site. It does not count towards a majority.
     #[default]
     Learner,
 }
@@ -211,6 +217,7 @@ impl GroupStatus {
             problem: member.problem,
             client_address: member.client_address,
             amqp_address: String::new(),
+            lag: Duration::ZERO,
             sick: None,
             electable: member.connected,
             copy: None,

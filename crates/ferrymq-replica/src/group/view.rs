@@ -1,6 +1,7 @@
 //! Derives a group's state from Raft's metrics and the other nodes' descriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use openraft::{Instant as _, LogIdOptionExt as _, LogIndexOptionExt as _};
 
@@ -8,6 +9,7 @@ use ferrymq_proto::replica_v1 as pb;
 
 use super::Metrics;
 use super::answer::Answer;
+use super::commit_times::CommitTimes;
 use super::contacts::REVERTED;
 use super::error::Ended;
 use super::membership::{self, Change, Targets};
@@ -25,6 +27,7 @@ pub(super) struct View<'a> {
     metrics: &'a Metrics,
     polled: &'a Polled,
     wanted: BTreeSet<u64>,
+    remote: BTreeSet<u64>,
     /// The entry that a replica must have to be in sync.
     sync_mark: Option<LogId>,
 }
@@ -41,6 +44,7 @@ impl<'a> View<'a> {
             metrics,
             polled,
             wanted: replica.wanted(),
+            remote: replica.remote(),
             sync_mark: sync_mark.max(metrics.purged),
         }
     }
@@ -133,9 +137,10 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Whether writes may be slowed for it.
     pub(super) fn is_catching_up(&self, replica: u64) -> bool {
         self.answer_of(replica).is_some()
-            && self.members().get_node(&replica).is_some()
+            && (self.members().get_node(&replica)).is_some_and(|on| !self.remote.contains(&on.node))
             && self.leads()
             && !self.is_in_sync(replica)
     }
@@ -170,7 +175,9 @@ impl<'a> View<'a> {
         if !self.leads() || !self.is_membership_committed() {
             return None;
         }
-        membership::next_change(self.members(), &self.targets(), |id| self.is_in_sync(id))
+        membership::next_change(self.members(), &self.targets(), &self.remote, |id| {
+            self.is_in_sync(id)
+        })
     }
 
     /// Why this replica must end, according to the others.
@@ -248,7 +255,7 @@ impl<'a> View<'a> {
         member.or_else(|| self.polled.keys().copied().find(is_on))
     }
 
-    pub(super) fn status(&self) -> GroupStatus {
+    pub(super) fn status(&self, commits: &CommitTimes) -> GroupStatus {
         let local = self.replica.local();
         let mut active = self.active();
         if let Some(leader) = active.and_then(|node| self.answer(node)) {
@@ -267,7 +274,7 @@ impl<'a> View<'a> {
         let members = self.nodes().into_iter().map(|node| {
             let member = self.member(node, active);
             if leads {
-                self.with_progress(member)
+                self.with_progress(member, commits)
             } else {
                 member
             }
@@ -279,7 +286,7 @@ impl<'a> View<'a> {
             epoch: local.store.state().epoch.get(),
             settled: leads
                 && self.is_membership_committed()
-                && membership::is_settled(self.members(), &self.targets()),
+                && membership::is_settled(self.members(), &self.targets(), &self.remote),
             members: members.collect(),
         }
     }
@@ -314,12 +321,13 @@ impl<'a> View<'a> {
             in_sync: active == Some(node),
             lag_entries: 0,
             lag_bytes: 0,
+            lag: Duration::ZERO,
             ..own
         }
     }
 
     /// Adds what only the leader knows.
-    fn with_progress(&self, mut member: MemberStatus) -> MemberStatus {
+    fn with_progress(&self, mut member: MemberStatus, commits: &CommitTimes) -> MemberStatus {
         let (local, id) = (self.replica.local(), member.replica);
         if member.node == local.node {
             return member;
@@ -336,6 +344,7 @@ impl<'a> View<'a> {
             .next_index()
             .saturating_sub(matched.next_index());
         member.lag_bytes = local.store.bytes_after(matched.index());
+        member.lag = commits.age_of(matched.next_index());
         if local.agreement.differs(id) || local.contacts.is_disputed(id) {
             member.in_sync = false;
             member.problem = Some(DIFFERENT.to_owned());

@@ -21,7 +21,7 @@ use crate::platform::disk::{Device, Speed};
 use crate::platform::network::{self, Route};
 use crate::platform::scheduler::Process;
 use crate::platform::task;
-use crate::{Replica, ReplicaConfig, ReplicaOptions, ReplicaStore, Start, trace};
+use crate::{Replica, ReplicaConfig, ReplicaOptions, ReplicaStore, Role, Start, trace};
 
 /// The simulated time within which a group without faults must make progress.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -49,17 +49,20 @@ struct Running {
 pub struct Cluster {
     directory: PathBuf,
     size: u64,
+    /// The nodes outside the active site.
+    remote: Vec<u64>,
     running: BTreeMap<u64, Running>,
     ledger: Arc<Mutex<Ledger>>,
     load: watch::Sender<Load>,
 }
 
 impl Cluster {
-    /// Founds a group on node 1, and waits until all nodes vote.
-    pub async fn found(directory: PathBuf, size: u64) -> Self {
+    /// Founds a group on node 1, and waits until all nodes have a replica. The last `remote` are a recovery site.
+    pub async fn found(directory: PathBuf, size: u64, remote: u64) -> Self {
         let mut cluster = Self {
             directory,
-            size,
+            size: size + remote,
+            remote: (size + 1..=size + remote).collect(),
             running: BTreeMap::new(),
             ledger: Arc::default(),
             load: watch::Sender::new(Load::Light),
@@ -107,6 +110,7 @@ impl Cluster {
         let (process, directory) = (Process::start(node), self.directory.join(node.to_string()));
         let mut config = ReplicaConfig::new("QM1", "id");
         config.wanted = self.nodes();
+        config.remote = self.remote.clone();
         let started = task::spawn_in(process, async move {
             trace::note("starts");
             let name = QueueManagerName::new("QM1").unwrap();
@@ -146,10 +150,57 @@ impl Cluster {
 
     /// Restarts `node` with an empty disk.
     pub async fn replace_disk(&mut self, node: u64) {
+        self.erase(node);
+        self.start(node, Start::Join).await;
+    }
+
+    pub fn erase(&mut self, node: u64) {
         self.kill(node);
         Device::replace(node);
         std::fs::remove_dir_all(self.directory.join(node.to_string())).unwrap();
-        self.start(node, Start::Join).await;
+    }
+
+    /// The nodes of the active site, and the others.
+    pub fn sites(&self) -> (Vec<u64>, Vec<u64>) {
+        self.nodes()
+            .into_iter()
+            .partition(|node| !self.remote.contains(node))
+    }
+
+    /// Changes the active site in the definitions. A running node learns that at [`Self::tell_sites`].
+    pub fn switch_sites(&mut self) {
+        self.remote = self.sites().0;
+        trace::note(format_args!(
+            "{:?} are no longer the active site",
+            self.remote
+        ));
+    }
+
+    pub fn tell_sites(&self, node: u64) {
+        if let Some(running) = self.running.get(&node) {
+            running.replica.set_remote(self.remote.clone());
+        }
+    }
+
+    /// The standbys that vote, as the active replica sees them.
+    pub fn voting_nodes(&self) -> Vec<u64> {
+        let status = self
+            .active()
+            .map(|node| self.running[&node].replica.status());
+        let members = status.unwrap_or_default().members.into_iter();
+        members
+            .filter(|it| it.role == Role::Replica)
+            .map(|it| it.node)
+            .collect()
+    }
+
+    /// The epoch and position at which the log of a running node ends.
+    pub async fn end_of(&self, node: u64) -> (u64, u64) {
+        let Running { process, store, .. } = &self.running[&node];
+        let store = store.clone();
+        let state = task::spawn_in(*process, async move { store.logged_state().await });
+        let state = state.await.unwrap().unwrap();
+        (state.epoch.get(), state.position.get())
     }
 
     pub fn freeze(&self, node: u64, time: Duration) {
@@ -207,7 +258,7 @@ impl Cluster {
     }
 
     /// Whether the replicas that run now are the voters, and in sync.
-    fn is_settled(&self) -> bool {
+    pub fn is_settled(&self) -> bool {
         self.active().is_some_and(|node| {
             let status = self.running[&node].replica.status();
             let is_in_sync = |(node, running): (&u64, &Running)| {

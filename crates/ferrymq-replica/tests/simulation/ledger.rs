@@ -92,6 +92,13 @@ impl Ledger {
         }
     }
 
+    /// A forced switch gives up the puts after `position`. All earlier ones must survive.
+    pub fn lose_after(&mut self, position: u64) {
+        if !self.acknowledged.split_off(&(position + 1)).is_empty() {
+            trace::count("lost puts");
+        }
+    }
+
     /// Checks that `store` has every put that was acknowledged in an epoch before `epoch_end`.
     pub fn check_puts(&self, store: &ReplicaStore, epoch_end: u64) {
         let reader = store.reader();

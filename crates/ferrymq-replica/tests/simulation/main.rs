@@ -33,6 +33,7 @@ mod ledger;
 mod platform;
 mod scenarios;
 mod seeds;
+mod sites;
 mod trace;
 
 // The root of the library.

@@ -14,7 +14,7 @@ use crate::{Start, trace};
 /// So many puts of [`Load::Heavy`] make the leader purge what a lagging replica needs.
 const PUTS_TO_PURGE: u64 = 14;
 
-fn pick<T: Copy>(choices: &[T]) -> T {
+pub fn pick<T: Copy>(choices: &[T]) -> T {
     choices[usize::try_from(random(0..choices.len() as u64)).unwrap()]
 }
 
@@ -32,7 +32,7 @@ fn isolate(cluster: &Cluster, node: u64) {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Fault {
+pub enum Fault {
     Delay,
     CutCalls,
     Isolate,
@@ -52,7 +52,7 @@ enum Fault {
     Lag,
 }
 
-const FAULTS: [Fault; 14] = [
+pub const FAULTS: [Fault; 14] = [
     Fault::Deafen,
     Fault::Delay,
     Fault::CutCalls,
@@ -69,7 +69,7 @@ const FAULTS: [Fault; 14] = [
     Fault::Lag,
 ];
 
-fn cut_power(cluster: &mut Cluster, node: u64) {
+pub fn cut_power(cluster: &mut Cluster, node: u64) {
     trace::count("power cut");
     cluster.kill(node);
     Device::of(node).cut_power();
@@ -77,7 +77,7 @@ fn cut_power(cluster: &mut Cluster, node: u64) {
     isolate(cluster, node);
 }
 
-async fn inject(cluster: &mut Cluster, fault: Fault, node: u64) {
+pub async fn inject(cluster: &mut Cluster, fault: Fault, node: u64) {
     trace::note(format_args!("{fault:?} at node {node}"));
     match fault {
         Fault::Delay => {

@@ -8,17 +8,24 @@ use libtest_mimic::{Failed, Trial};
 
 use crate::cluster::Cluster;
 use crate::platform::scheduler;
-use crate::scenarios;
 use crate::trace::{self, Trace};
+use crate::{scenarios, sites};
 
-type Scenario = for<'a> fn(&'a mut Cluster) -> BoxFuture<'a, ()>;
+/// With the number of nodes in a recovery site.
+type Scenario = (for<'a> fn(&'a mut Cluster) -> BoxFuture<'a, ()>, u64);
 
-const FAILURES: Scenario = |cluster| Box::pin(scenarios::failures(cluster));
-const FAILOVER: Scenario = |cluster| Box::pin(scenarios::failover(cluster));
-const SLOWNESS: Scenario = |cluster| Box::pin(scenarios::slowness(cluster));
-const STANDBY_PAUSE: Scenario = |cluster| Box::pin(scenarios::standby_pause(cluster));
-const INTERRUPTED_HANDOVER: Scenario = |cluster| Box::pin(scenarios::interrupted_handover(cluster));
-const HUNG_LEADER: Scenario = |cluster| Box::pin(scenarios::hung_leader(cluster));
+const FAILURES: Scenario = (|cluster| Box::pin(scenarios::failures(cluster)), 0);
+const FAILOVER: Scenario = (|cluster| Box::pin(scenarios::failover(cluster)), 0);
+const SLOWNESS: Scenario = (|cluster| Box::pin(scenarios::slowness(cluster)), 0);
+const STANDBY_PAUSE: Scenario = (|cluster| Box::pin(scenarios::standby_pause(cluster)), 0);
+const INTERRUPTED_HANDOVER: Scenario = (
+    |cluster| Box::pin(scenarios::interrupted_handover(cluster)),
+    0,
+);
+const HUNG_LEADER: Scenario = (|cluster| Box::pin(scenarios::hung_leader(cluster)), 0);
+const BAD_LINK: Scenario = (|cluster| Box::pin(sites::bad_link(cluster)), 3);
+const PLANNED_SWITCH: Scenario = (|cluster| Box::pin(sites::planned_switch(cluster)), 3);
+const FORCED_SWITCH: Scenario = (|cluster| Box::pin(sites::forced_switch(cluster)), 3);
 
 const FIXED_SEEDS: Range<u64> = 0..32;
 /// Fewer fresh seeds than this may miss a kind of event by chance.
@@ -54,6 +61,20 @@ pub fn tests() -> Vec<Trial> {
         }),
         Trial::test("an_interrupted_handover_ends_in_an_election", || {
             run_all(INTERRUPTED_HANDOVER, 0..1, &["takeover"])
+        }),
+        Trial::test("a_recovery_site_delays_no_commit", || {
+            run_share(BAD_LINK, |seed| seed % 8 == 0, &["snapshot"])
+        }),
+        Trial::test("an_interrupted_switch_of_sites_loses_nothing", || {
+            let reached = ["some nodes know", "voters change", "lead moves"];
+            run_share(PLANNED_SWITCH, |seed| seed % 4 == 1, &reached)
+        }),
+        Trial::test("a_forced_switch_of_sites_keeps_a_prefix", || {
+            run_share(
+                FORCED_SWITCH,
+                |seed| seed % 4 == 2,
+                &["lost puts", "interrupted recovery"],
+            )
         }),
         Trial::test("a_seed_repeats_its_trace", || {
             let traces = || Vec::from_iter(seeds().step_by(25).map(|seed| run(FAILURES, seed).1));
@@ -111,14 +132,14 @@ fn run_all(
 }
 
 /// Returns whether the seed passed, and its trace.
-fn run(scenario: Scenario, seed: u64) -> (bool, Trace) {
+fn run((scenario, remote): Scenario, seed: u64) -> (bool, Trace) {
     // The store really syncs the files of a snapshot, which is faster in memory.
     let directory = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
     let directory = directory.unwrap();
     let path = directory.path().to_owned();
     let has_passed = scheduler::run(seed, async move {
         let size = if seed % 11 == 10 { 5 } else { 3 };
-        let mut cluster = Cluster::found(path, size).await;
+        let mut cluster = Cluster::found(path, size, remote).await;
         scenario(&mut cluster).await;
         cluster.check_recovery().await;
     });

@@ -35,6 +35,8 @@ pub struct PeerConfig {
     /// `SSLPEER` pattern that its certificate must match; empty: it must be for the host in `peer`.
     #[serde(default)]
     pub ssl_peer: String,
+    /// Its `placement.site`. The site of the node with the lowest id is active at first. Default `main`.
+    pub site: Option<String>,
 }
 
 impl Default for ClusterConfig {
@@ -62,6 +64,7 @@ impl ClusterConfig {
                     peer.name, other.name
                 ));
             }
+            super::placement::check_name("cluster.peers: site", peer.site.as_deref())?;
             ferrymq_authority::PeerPattern::parse_attribute(&peer.ssl_peer).map_err(|error| {
                 format!("cluster.peers: ssl_peer of node {:?}: {error}", peer.name)
             })?;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ferrymq_journal::SEGMENTS_MAX;
+use ferrymq_metadata::MAIN_SITE;
 use ferrymq_types::QueueManagerName;
 use serde::Deserialize;
 
@@ -54,6 +55,9 @@ pub struct NodeConfig {
     pub replication: ReplicationSection,
     #[serde(default)]
     pub placement: PlacementSection,
+    /// `serve --without-other-site`.
+    #[serde(skip)]
+    pub is_without_other_site: bool,
 }
 
 /// `[metrics]`: what monitoring is told.
@@ -141,6 +145,11 @@ pub struct StorageConfig {
     pub message_log_entries: usize,
     /// Refuse to start without data, as on a volume that is not mounted. `ferrymq init` sets it, and `ferrymq store create` allows a first start. Default false.
     pub require_existing: bool,
+    /// The keys that encrypt stored messages, as `ferrymq key add` writes them. It is the same on every node, lies outside `data_dir`,
+    /// and is read again when it changes. Default: none.
+    pub key_file: Option<PathBuf>,
+    /// The id of the key with which a new cluster encrypts from its first message. `ferrymq init --encrypt` sets it. Default: none.
+    pub first_key: Option<String>,
 }
 
 impl Default for StorageConfig {
@@ -153,6 +162,8 @@ impl Default for StorageConfig {
             journal: ByteSize(512 << 20),
             message_log_entries: 100_000,
             require_existing: false,
+            key_file: None,
+            first_key: None,
         }
     }
 }
@@ -224,6 +235,7 @@ impl NodeConfig {
         config.auth.resolve_paths(base);
         config.listen.bindings = config.listen.bindings.take().map(|path| base.join(path));
         config.node.data_dir = base.join(&config.node.data_dir);
+        config.storage.key_file = config.storage.key_file.take().map(|path| base.join(path));
         if let Some(tls) = &mut config.tls {
             tls.resolve_paths(base);
         }
@@ -258,9 +270,33 @@ impl NodeConfig {
         peers.find(|peer| Some(peer.id) == self.node.id && peer.name == self.node.name)
     }
 
+    /// The site of this node.
+    pub fn site(&self) -> &str {
+        // By name alone, because a node that joins again gets another id.
+        let mut peers = self.cluster.peers.iter();
+        let own = peers.find(|peer| peer.name == self.node.name);
+        let listed = own.and_then(|peer| peer.site.as_deref());
+        (self.placement.site.as_deref().or(listed)).unwrap_or(MAIN_SITE)
+    }
+
     fn validate(&self) -> Result<(), String> {
         self.cluster.validate()?;
-        self.replication.validate(&self.node.name)?;
+        if let Some(peer) = self.own_peer_entry()
+            && peer.site.as_deref().unwrap_or(MAIN_SITE) != self.site()
+        {
+            return Err(format!(
+                "placement.site is {0:?}, but this node's entry of cluster.peers differs; give that entry site = {0:?} on every node",
+                self.site()
+            ));
+        }
+        let mut sites = self
+            .cluster
+            .peers
+            .iter()
+            .map(|peer| &peer.site)
+            .chain([&self.placement.site]);
+        self.replication
+            .validate(&self.node.name, sites.any(Option::is_some))?;
         if self.queue_managers()?.is_empty() && !self.replication.nodes.is_empty() {
             return Err(
                 "replication.nodes applies to node.qmgrs, which names no queue manager; name one, or remove replication.nodes".into(),
@@ -308,6 +344,9 @@ impl NodeConfig {
             );
         }
         let storage = &self.storage;
+        if (storage.key_file.iter()).any(|file| file.starts_with(&self.node.data_dir)) {
+            return Err("storage.key_file is inside node.data_dir, where a stolen disk would have it too; move it".into());
+        }
         if !(100..=10_000_000).contains(&storage.message_log_entries) {
             return Err("storage.message_log_entries must be between 100 and 10000000".into());
         }

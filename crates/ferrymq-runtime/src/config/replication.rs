@@ -27,10 +27,14 @@ impl Default for ReplicationSection {
 }
 
 impl ReplicationSection {
-    pub(super) fn validate(&self, own_name: &String) -> Result<(), String> {
+    pub(super) fn validate(&self, own_name: &String, has_sites: bool) -> Result<(), String> {
         let distinct: BTreeSet<&String> = self.nodes.iter().collect();
-        if distinct.len() != self.nodes.len() || ![0, 1, 3, 5].contains(&distinct.len()) {
-            return Err("replication.nodes must name 1, 3 or 5 different nodes".into());
+        let is_allowed = [0, 1, 3, 5].contains(&distinct.len())
+            || (has_sites && [2, 4, 6, 8, 10].contains(&distinct.len()));
+        if distinct.len() != self.nodes.len() || !is_allowed {
+            return Err(
+                "replication.nodes must name 1, 3 or 5 different nodes in each site".into(),
+            );
         }
         if !distinct.is_empty() && !distinct.contains(own_name) {
             return Err(format!(
@@ -56,7 +60,7 @@ mod tests {
         let check = |text| {
             toml::from_str::<ReplicationSection>(text)
                 .unwrap()
-                .validate(&"a".to_owned())
+                .validate(&"a".to_owned(), false)
         };
         assert_eq!(check("nodes = ['b', 'a', 'c']"), Ok(()));
         for (text, expected) in [

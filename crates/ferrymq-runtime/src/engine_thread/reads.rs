@@ -12,10 +12,11 @@ use ferrymq_store_rocksdb::RocksRows;
 use ferrymq_types::{Message, MessageRow, ObjectId, Position, Sequence};
 use parking_lot::RwLock;
 
+use crate::encryption::Keys;
 use crate::engine_thread::ExpiryShifts;
 use crate::engine_thread::spill::Spill;
 
-/// Pause before a read that found no file descriptor, or the store suspended, is tried again.
+/// Pause before a read that found no file descriptor or key, or the store suspended, is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// A read that the engine asked for.
@@ -74,14 +75,16 @@ pub struct MessageReader {
     source: Arc<RwLock<Source>>,
     spill: Arc<Spill>,
     shifts: Arc<ExpiryShifts>,
+    keys: Arc<Keys>,
 }
 
 impl MessageReader {
-    pub(super) fn new(spill: Arc<Spill>, shifts: Arc<ExpiryShifts>) -> Self {
+    pub(super) fn new(spill: Arc<Spill>, shifts: Arc<ExpiryShifts>, keys: Arc<Keys>) -> Self {
         Self {
             source: Arc::new(RwLock::new(Source::Suspended)),
             spill,
             shifts,
+            keys,
         }
     }
 
@@ -127,6 +130,23 @@ impl MessageReader {
         }
     }
 
+    /// Nor is a missing key damage: the read waits for it.
+    fn decrypt(
+        &self,
+        mut open: impl FnMut(&Keys) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        loop {
+            match open(&self.keys) {
+                Err(StoreError::MissingKey(_))
+                    if !matches!(*self.source.read(), Source::Closed) =>
+                {
+                    std::thread::sleep(RETRY_PAUSE);
+                }
+                result => return result,
+            }
+        }
+    }
+
     /// `None` if it has left its queue.
     pub fn message(
         &self,
@@ -155,7 +175,8 @@ impl MessageReader {
             Some(message) => Some(message),
             None => self.spill.read(sequence)?,
         };
-        if let Some((row, _)) = &mut found {
+        if let Some((row, body)) = &mut found {
+            self.decrypt(|keys| keys.open_message(row, body))?;
             self.shifts.apply(sequence, row);
         }
         Ok(found)
@@ -187,6 +208,7 @@ impl MessageReader {
             Some(row) => row,
             None => self.spill.read(sequence).ok()??.0,
         };
+        self.decrypt(|keys| keys.open_row(&mut row)).ok()?;
         self.shifts.apply(sequence, &mut row);
         Some(Box::new(row))
     }
@@ -202,10 +224,12 @@ impl MessageReader {
         let mut batch = batch.and_then(Result::ok).unwrap_or_default().into_iter();
         sequences.into_iter().map(move |sequence| {
             let stored = match batch.next().flatten() {
-                Some((mut row, body)) => {
-                    self.shifts.apply(sequence, &mut row);
-                    Ok(Some((row, body)))
-                }
+                Some((mut row, mut body)) => self
+                    .decrypt(|keys| keys.open_message(&mut row, &mut body))
+                    .map(|()| {
+                        self.shifts.apply(sequence, &mut row);
+                        Some((row, body))
+                    }),
                 None => self.stored(queue, sequence),
             };
             let result = match stored {

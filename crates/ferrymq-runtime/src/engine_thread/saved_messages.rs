@@ -98,7 +98,7 @@ fn write(
                 row,
                 body,
             };
-            file.write_all(&Format::encode(&record, position))?;
+            file.write_all(&Format::encode(&record, position, spill.keys()))?;
         }
         Ok(())
     })
@@ -172,7 +172,12 @@ pub(crate) fn restore(
         spill,
         &mut in_memory,
     ) {
-        report_loss(directory, &error);
+        match error.downcast() {
+            // The file stays for a start with the key.
+            Ok(missing @ StoreError::MissingKey(_)) => return Err(missing),
+            Ok(error) => report_loss(directory, &error),
+            Err(error) => report_loss(directory, &error),
+        }
     }
     small_file::remove(&path)?;
     Ok(in_memory)
@@ -198,7 +203,7 @@ fn load(
             backout_count,
             row,
             body,
-        } = format.decode(&mut file, position)?;
+        } = format.decode(&mut file, position, spill.keys())?;
         let is_copy = !matches!(body, Body::Own(_));
         let body = match body {
             Body::Own(body) => Some(body),

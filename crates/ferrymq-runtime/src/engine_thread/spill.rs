@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use tracing::{error, info};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::encryption::Keys;
 use crate::engine_thread::handle::Job;
 
 /// A file takes no more messages once it has this many bytes: 16 MiB.
@@ -31,8 +32,8 @@ const FILE_BYTES: u64 = 16 * 1024 * 1024;
 /// A full file is rewritten when less than this part of it is wanted.
 const WANTED_PART: u64 = 4;
 
-/// Bytes of a message in front of its row: place, lengths of row and body, checksum.
-const HEADER_BYTES: usize = 24;
+/// Bytes of a message in front of its row: place, lengths of row and body, checksum, and whether both are encrypted.
+const HEADER_BYTES: usize = 25;
 
 /// Where a message is.
 #[derive(Debug, Clone, Copy)]
@@ -87,6 +88,7 @@ struct State {
 pub(crate) struct Spill {
     directory: PathBuf,
     bytes_max: u64,
+    keys: Arc<Keys>,
     /// Held for assignments and while a file is made or removed, not while one is read or written.
     state: Mutex<State>,
 }
@@ -107,8 +109,18 @@ impl Spill {
         Ok(Self {
             directory: directory.to_owned(),
             bytes_max,
+            keys: Arc::default(),
             state: Mutex::default(),
         })
+    }
+
+    /// Encrypts what is written while one of these keys is in use.
+    pub(crate) fn with_keys(self, keys: Arc<Keys>) -> Self {
+        Self { keys, ..self }
+    }
+
+    pub(super) fn keys(&self) -> &Keys {
+        &self.keys
     }
 
     /// A message that was written aside; `None` if it was not, or is forgotten.
@@ -130,13 +142,13 @@ impl Spill {
                 state.body_of.get(&sequence).map(|id| state.body(*id)),
             )
         };
-        let (row, body) = record.read()?;
+        let (row, body) = record.read(&self.keys)?;
         let row = MessageRow::from_stored(&row).map_err(|source| StoreError::Format {
             what: record.path.display().to_string(),
             source,
         })?;
         match shared {
-            Some(shared) => Ok(Some((row, shared?.read()?.1))),
+            Some(shared) => Ok(Some((row, shared?.read(&self.keys)?.1))),
             None => Ok(Some((row, body))),
         }
     }
@@ -148,7 +160,7 @@ impl Spill {
 
     pub(super) fn read_body(&self, id: BodyId) -> Result<Bytes, StoreError> {
         let record = self.state.lock().body(id)?;
-        Ok(record.read()?.1)
+        Ok(record.read(&self.keys)?.1)
     }
 
     /// Writes messages, all of them or none.
@@ -235,7 +247,12 @@ impl Spill {
     }
 
     fn append(&self, number: u64, row: &[u8], body: &[u8]) -> Result<Place, StoreError> {
+        let sealed = self.keys.sealer().map(|it| (it.seal(row), it.seal(body)));
+        let (row, body) = sealed
+            .as_ref()
+            .map_or((row, body), |(row, body)| (row, body));
         let header = Header {
+            is_encrypted: sealed.is_some(),
             number,
             row: u32::try_from(row.len()).unwrap_or(u32::MAX),
             body: u32::try_from(body.len()).unwrap_or(u32::MAX),
@@ -349,7 +366,7 @@ impl Spill {
             )
         };
         let copy = |record: &Record| {
-            let (row, body) = record.read()?;
+            let (row, body) = record.read(&self.keys)?;
             self.append(record.number, &row, &body)
         };
         for record in messages {
@@ -383,7 +400,7 @@ fn missing_file() -> StoreError {
 
 impl Record {
     /// Its row and its body.
-    fn read(&self) -> Result<(Bytes, Bytes), StoreError> {
+    fn read(&self, keys: &Keys) -> Result<(Bytes, Bytes), StoreError> {
         let (file, path, offset) = (&self.file, &self.path, self.offset);
         let damaged = |what: &str| StoreError::corrupt(path.display(), Some(offset), what);
         let read_error = |e| StoreError::io("read", path.display(), e);
@@ -399,7 +416,11 @@ impl Record {
         if checksum(&[&payload]) != header.checksum {
             return Err(damaged("the message does not pass its checksum"));
         }
-        Ok((payload.split_to(header.row as usize), payload))
+        let row = payload.split_to(header.row as usize);
+        if header.is_encrypted {
+            return Ok((keys.open(&row)?, keys.open(&payload)?));
+        }
+        Ok((row, payload))
     }
 }
 
@@ -475,6 +496,7 @@ struct Header {
     row: u32,
     body: u32,
     checksum: u64,
+    is_encrypted: bool,
 }
 
 impl Header {
@@ -484,6 +506,7 @@ impl Header {
         out.put_u32_le(self.row);
         out.put_u32_le(self.body);
         out.put_u64_le(self.checksum);
+        out.put_u8(self.is_encrypted.into());
         out
     }
 
@@ -497,6 +520,7 @@ impl Header {
             row: rest.get_u32_le(),
             body: rest.get_u32_le(),
             checksum: rest.get_u64_le(),
+            is_encrypted: rest.get_u8() != 0,
         })
     }
 

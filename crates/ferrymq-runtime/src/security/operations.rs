@@ -227,6 +227,9 @@ operations! {
     CreateClusterBackupRequest(r) => Operation::new("create-cluster-backup", Administer, "").on(&r.directory);
     GetUpgradeRequest(_) => Operation::new("get-upgrade", Display, "");
     ConfirmUpgradeRequest(_) => Operation::new("confirm-upgrade", Administer, "");
+    ListKeysRequest(_) => Operation::new("list-keys", Display, "");
+    UseKeyRequest(r) => Operation::new("use-key", Administer, "").on(&r.id);
+    RetireKeyRequest(r) => Operation::new("retire-key", Administer, "").on(&r.id);
     ListReleasesRequest(_) => Operation::new("list-releases", Display, "");
     GetLogLevelRequest(r) => Operation::new("get-log-level", Display, "").on(&r.node);
     SetLogLevelRequest(r) => Operation::new("set-log-level", Administer, "").on(&r.node).with(r.level.clone());
@@ -253,6 +256,7 @@ operations! {
     DeleteQueueManagerRequest(r) => Operation::new("delete-qmgr", Administer, &r.queue_manager).with(format!("discard={} hand_over={}", r.discard, r.hand_over));
     PlanBalanceRequest(_) => Operation::new("plan-balance", Display, "");
     DrainNodeRequest(r) => Operation::new("drain-node", Administer, "").on(&r.node).with(format!("dry_run={} cancel={}", r.dry_run, r.cancel));
+    SwitchSiteRequest(r) => Operation::new("switch-site", Administer, "").on(&r.site);
 
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager).listing_queues();
     ListUniformClustersRequest(r) => Operation::new("list-uniform-clusters", Display, &r.queue_manager).listing_queues();

@@ -1,5 +1,7 @@
 //! The replicas of each replicated queue manager, on the cluster page.
 
+use std::time::Duration;
+
 use axum::response::Redirect;
 use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
@@ -40,11 +42,8 @@ pub(super) fn card(visit: &Visit, sets: &[pb::ReplicaSet]) -> Html {
 
 fn quorum(set: &pb::ReplicaSet) -> Html {
     let (in_sync, total) = (
-        set.replicas
-            .iter()
-            .filter(|replica| replica.in_sync)
-            .count(),
-        set.replicas.len(),
+        set.voting().filter(|replica| replica.in_sync).count(),
+        set.voting().count(),
     );
     if set.quorum {
         let tone = if in_sync == total {
@@ -56,6 +55,15 @@ fn quorum(set: &pb::ReplicaSet) -> Html {
     } else {
         ui::badge(Tone::Bad, "No quorum")
     }
+}
+
+fn lag(set: &pb::ReplicaSet, replica: &pb::Replica) -> Option<String> {
+    let bytes = format::bytes(replica.lag_bytes);
+    if replica.is_recovery() {
+        let seconds = Duration::from_millis(replica.lag_ms).as_secs_f64();
+        return Some(format!("{seconds:.1} s, {bytes}"));
+    }
+    set.quorum.then_some(bytes)
 }
 
 fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 7] {
@@ -74,14 +82,16 @@ fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 7] 
     cells![
         ui::tag("strong", "", &set.queue_manager).only_if(is_first),
         quorum(set).only_if(is_first),
-        &replica.node,
+        Html::from(&replica.node) + ui::detail(&replica.site),
         ui::badge(
             if is_active { Tone::Info } else { Tone::Neutral },
             &replica.role
         ),
         ui::badge(tone, state) + ui::detail(&replica.problem),
-        set.quorum.then(|| format::bytes(replica.lag_bytes)),
-        Html::from(switch).only_if(tone == Tone::Good && !is_active && visit.is_administrator()),
+        lag(set, replica),
+        Html::from(switch).only_if(
+            tone == Tone::Good && !is_active && !replica.is_recovery() && visit.is_administrator()
+        ),
     ]
 }
 

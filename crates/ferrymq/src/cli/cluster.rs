@@ -109,6 +109,9 @@ pub(crate) enum ClusterCommand {
         /// Continue even if a reachable node has later definitions
         #[arg(long)]
         discard_later_data: bool,
+        /// Force a switch to this node's site: keep its other nodes, and continue each queue manager from its latest copy there
+        #[arg(long, value_name = "SITE")]
+        site: Option<String>,
     },
     /// Manage the leader, which coordinates definition changes
     #[command(subcommand)]

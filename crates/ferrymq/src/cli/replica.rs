@@ -47,3 +47,13 @@ pub(crate) enum ReplicaCommand {
         discard_later_data: bool,
     },
 }
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SiteCommand {
+    /// Make a site the active one without losing a message, and wait until it serves. Repeat it after an interruption
+    Switch {
+        /// Site that takes over; `ferrymq replica status` shows the sites
+        #[arg(value_name = "SITE")]
+        site: String,
+    },
+}

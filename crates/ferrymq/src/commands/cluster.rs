@@ -106,7 +106,8 @@ pub(crate) async fn run(
         ClusterCommand::Recover {
             node: NodeArgs { config },
             discard_later_data,
-        } => recover::run(invocation, &config, discard_later_data).await,
+            site,
+        } => recover::run(invocation, &config, discard_later_data, site).await,
         ClusterCommand::Leader(LeaderCommand::Transfer { node }) => {
             let connected = invocation.connect(Retry::No).await?;
             let admin = connected.admin();

@@ -20,6 +20,7 @@ mod get;
 mod holds;
 mod init;
 mod jms_url;
+mod key;
 mod lines;
 mod man;
 mod mqsc;
@@ -33,6 +34,7 @@ mod reply;
 mod request;
 mod seen;
 mod serve;
+mod site;
 mod status;
 mod store;
 mod sugar;
@@ -54,7 +56,7 @@ use crate::aliases;
 use crate::cli::qmgr::QmgrCommand;
 use crate::cli::{
     AliasesCommand, AuthCommand, ChannelCommand, Cli, ClusterCommand, Command, ConfigCommand,
-    DlqCommand, LogCommand, ReplicaCommand, StoreCommand,
+    DlqCommand, LogCommand, ReplicaCommand, SiteCommand, StoreCommand,
 };
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
@@ -192,6 +194,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Cluster(command) => Box::pin(cluster::run(invocation, command)).await,
         Command::Qmgr(command) => Box::pin(qmgr::run(invocation, command)).await,
         Command::Replica(command) => Box::pin(replica::run(invocation, command)).await,
+        Command::Site(SiteCommand::Switch { site }) => site::switch(invocation, site).await,
         Command::Cert(command) => cert::run(invocation, command),
         Command::Ccdt(command) => Box::pin(ccdt::run(invocation, command)).await,
         Command::Context(command) => context::run(invocation, command),
@@ -207,6 +210,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Log(LogCommand::Audit(args)) => auth::audit::run(invocation, args).await,
         Command::Log(LogCommand::Account(args)) => account::run(invocation, &args).await,
         Command::Bench(command) => bench::run(invocation, command).await,
+        Command::Key(command) => Box::pin(key::run(invocation, command)).await,
         Command::Backup(command) => backup::run(invocation, command).await,
         Command::Store(StoreCommand::Create(node)) => store::create(invocation, &node.config),
         Command::Store(StoreCommand::Check { directory }) => store::check(invocation, &directory),
@@ -306,6 +310,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
                 | ClusterCommand::Drain { .. }
                 | ClusterCommand::Repair { .. },
             )
+            | Command::Site(_)
             | Command::Bench(_)
             | Command::Store(_)
             | Command::Dlq(_)

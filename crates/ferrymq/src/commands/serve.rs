@@ -48,7 +48,8 @@ impl From<RunError> for Failure {
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<(), Failure> {
-    let config = NodeConfig::load(&args.config)?;
+    let mut config = NodeConfig::load(&args.config)?;
+    config.is_without_other_site = args.without_other_site;
     if args.check {
         let warnings = ferrymq_node::check(&config)?;
         return if invocation.output.is_text() {

@@ -63,6 +63,7 @@ fn document(report: &StoreReport) -> impl Serialize {
         segments: report.segments,
         rows: BTreeMap::from_iter(report.rows.iter().copied()),
         queues: Vec::from_iter(queues),
+        keys: &report.keys,
         torn_tail: &report.torn_tail,
         findings: Vec::from_iter(findings),
         opens: !report.refuses_open(),
@@ -132,6 +133,9 @@ pub(crate) fn lines(report: &StoreReport) -> Vec<String> {
             plural(queue.bytes, "byte")
         ));
     }
+    let keys = report.keys.iter();
+    lines
+        .extend(keys.map(|(id, messages)| format!("  key {id}: {}", plural(*messages, "message"))));
     if let Some(cut) = &report.torn_tail {
         lines.push(format!(
             "  torn tail, never acknowledged, truncated at the next start: {cut}"

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrymq_engine::{EditSummary, Edited, Failure, Move, MoveTo, Operation};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_runtime::authorities::retry_destinations;
+use ferrymq_runtime::encryption::Keys;
 use ferrymq_runtime::engine_thread::handle::{Connection, unexpected};
 use ferrymq_types::{Message, Properties, ReasonCode};
 use ring::digest::{SHA256, digest};
@@ -26,15 +27,16 @@ pub(super) async fn run(
     request: pb::EditMessageRequest,
     who: Operator,
     dry_run: bool,
+    keys: &Keys,
 ) -> Result<pb::PreviewEditResponse, Failure> {
     if who.view.is_limited() && request.target.is_empty() {
         // The new content is the operator's, so its origin needs PUT. Only a dry run tells which queue that is.
-        let preview = Box::pin(edit(connection, request.clone(), &who, true));
+        let preview = Box::pin(edit(connection, request.clone(), &who, true, keys));
         let origin = preview.await?.target;
         let (queue, queue_manager) = origin.split_once('@').unwrap_or((&origin, ""));
         who.view.require_put(queue, queue_manager)?;
     }
-    Box::pin(edit(connection, request, &who, dry_run)).await
+    Box::pin(edit(connection, request, &who, dry_run, keys)).await
 }
 
 async fn edit(
@@ -42,6 +44,7 @@ async fn edit(
     request: pb::EditMessageRequest,
     who: &Operator,
     dry_run: bool,
+    keys: &Keys,
 ) -> Result<pb::PreviewEditResponse, Failure> {
     let order = Move {
         dry_run,
@@ -65,6 +68,10 @@ async fn edit(
     }
     let summary = tokio::task::spawn_blocking(move || summarize(&original, &edited));
     operation.edit = summary.await.map_err(|_| unexpected())?;
+    if keys.sealer().is_some() {
+        // The log is not encrypted, and a short body can be guessed from its hash.
+        operation.edit.hashes = "encrypted body".to_owned();
+    }
     operation.id = Some(asked::operation_id()?);
     let result = page(connection, order, &mut operation).await?;
     if let Some(&(_, reason)) = result.refused.first() {

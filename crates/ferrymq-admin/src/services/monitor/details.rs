@@ -43,9 +43,15 @@ pub(super) fn channel_errors(local: &LocalQueueManager) -> pb::ListChannelErrors
     }
 }
 
-pub(super) fn node(node: &Node) -> pb::DescribeNodeResponse {
+pub(crate) fn node(node: &Node) -> pb::DescribeNodeResponse {
     let host = node.host();
     let mut node = pb::DescribeNodeResponse {
+        keys: host.refresh_keys().listed(),
+        key_in_use: host
+            .keys()
+            .sealer()
+            .map(|it| it.key_id())
+            .unwrap_or_default(),
         problems: crate::problems::of_node(node),
         disk_free_bytes: OsDisk::existing(&host.config().node.data_dir).free_bytes(),
         ..Default::default()

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_cluster::replication::TAKEOVER_WAIT;
+use ferrymq_metadata::Sites;
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{CommandError, Definitions, QueueManager, UNICLUS};
 use ferrymq_proto::admin_v1 as pb;
@@ -40,18 +41,22 @@ fn uniform_cluster(definitions: &Definitions, asked: Option<&str>) -> Result<Str
     }
 }
 
+fn in_active_site(sites: &Sites, nodes: &[String]) -> usize {
+    nodes.iter().filter(|it| !sites.is_remote_name(it)).count()
+}
+
 /// As many copies as most members have; of two numbers that are equally common, the higher. Without members, three if any queue
 /// manager has replicas.
-fn usual_copies(definitions: &Definitions, cluster: &str) -> usize {
+fn usual_copies(definitions: &Definitions, sites: &Sites, cluster: &str) -> usize {
     let mut votes = BTreeMap::<usize, usize>::new();
     let cluster = ClusterName::new(cluster).ok();
     for member in cluster.iter().flat_map(|c| definitions.uniform_members(c)) {
-        let copies = member.attributes.replicas().len().max(1);
+        let copies = in_active_site(sites, member.attributes.replicas()).max(1);
         *votes.entry(copies).or_default() += 1;
     }
     let most = votes.into_iter().max_by_key(|(_, votes)| *votes);
     let mut all = definitions.queue_managers.values();
-    let has_replicas = all.any(|it| it.attributes.replicas().len() > 1);
+    let has_replicas = all.any(|it| in_active_site(sites, it.attributes.replicas()) > 1);
     most.map_or(if has_replicas { 3 } else { 1 }, |(copies, _)| copies)
 }
 
@@ -98,7 +103,7 @@ impl PlacementService {
         let definitions = host.metadata().definitions();
         let uniform_cluster = uniform_cluster(&definitions, request.uniform_cluster.as_deref())?;
         let copies = match request.replicas as usize {
-            0 => usual_copies(&definitions, &uniform_cluster),
+            0 => usual_copies(&definitions, &host.metadata().sites(), &uniform_cluster),
             copies => copies,
         };
         check_copies(copies)?;
@@ -108,6 +113,11 @@ impl PlacementService {
             "" => Vec::new(),
             node => vec![self.accepting(&layout, node)?],
         };
+        if let Some(node) = first.iter().find(|node| layout.remote.contains(*node)) {
+            return Err(refused(format!(
+                "node {node} is not in the active site; choose another"
+            )));
+        }
         let nodes = layout
             .choose(&first, copies)
             .map_err(|shortage| refused(format!("{name} was not created: {shortage}")))?;
@@ -136,7 +146,8 @@ impl PlacementService {
         let placements = self.host().metadata().placements();
         let plan = placements.unfinished(id).ok_or_else(|| exists(name))?;
         let cluster = request.uniform_cluster.as_ref();
-        let agrees = [0, plan.nodes.len()].contains(&(request.replicas as usize))
+        let copies = in_active_site(&self.host().metadata().sites(), &plan.nodes);
+        let agrees = [0, copies].contains(&(request.replicas as usize))
             && cluster.is_none_or(|cluster| *cluster == plan.uniform_cluster)
             && (request.node.is_empty()
                 || find_member(self.host(), &request.node)?.id == plan.node);
@@ -159,7 +170,7 @@ impl PlacementService {
             .await?;
         let defined = self.defined(name.as_str())?;
         if defined.attributes.is_replicated() {
-            self.wait_settled(name, defined.attributes.replicas())
+            self.wait_settled(name, defined.attributes.replicas(), &[])
                 .await?;
         } else if plan.nodes.len() > 1 {
             // A planned node may have failed since.
@@ -173,7 +184,7 @@ impl PlacementService {
                     .cloned(),
             );
             let nodes = layout
-                .choose(&kept, plan.nodes.len())
+                .choose(&kept, layout.by_site(&plan.nodes).0.len())
                 .map_err(|shortage| refused(format!("{name} is not replicated yet: {shortage}")))?;
             self.set_replicas(name, &nodes, who).await?;
         }

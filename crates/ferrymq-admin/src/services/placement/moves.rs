@@ -91,7 +91,7 @@ impl PlacementService {
             self.set_replicas(name, &after, who).await?;
             info!(id = "FMQ9631I", qmgr = %name, who, from = before.join(","), to = after.join(","), "queue manager moved");
         } else if defined.attributes.is_replicated() {
-            self.wait_settled(name, &after).await?;
+            self.wait_settled(name, &after, &[]).await?;
         }
         let (mut left, placements) = (old, metadata.placements());
         let members = metadata.nodes().into_iter();
@@ -143,7 +143,6 @@ impl PlacementService {
                     .and_then(|q| q.active.as_ref());
                 let mut kept = before.to_vec();
                 kept.sort_by_key(|node| (!layout.accepts(node), Some(node) != active));
-                kept.truncate(copies);
                 layout.choose(&kept, copies).map_err(short)?
             }
             // The move was begun before.
@@ -181,7 +180,8 @@ impl PlacementService {
                 nodes.join(", ")
             )));
         }
-        check_copies(nodes.len())?;
+        let sites = self.host().metadata().sites();
+        sites.check_counts(&nodes).map_err(refused)?;
         Ok(nodes)
     }
 
@@ -218,15 +218,19 @@ impl PlacementService {
         let command = Command::starting("ALTER QMGR");
         let command = command.set_list(REPLICAS, nodes.iter().map(String::as_str));
         let is_set = |q: &QueueManager| q.attributes.replicas() == nodes;
+        let mut added = nodes.to_vec();
+        added.retain(|node| !self.host().replica_nodes(name).contains(node));
         self.alter(name, command, who, is_set).await?;
-        self.wait_settled(name, nodes).await
+        self.wait_settled(name, nodes, &added).await
     }
 
-    /// Waits until a queue manager serves with exactly these replicas, for as long as they can be copied.
+    /// Waits until a queue manager serves with exactly these replicas, for as long as they can be copied. In the recovery site, only
+    /// the copies on the nodes of `added` must be in sync.
     pub(super) async fn wait_settled(
         &self,
         name: &QueueManagerName,
         nodes: &[String],
+        added: &[String],
     ) -> Result<(), Status> {
         let mut progress_at = Instant::now();
         loop {
@@ -236,11 +240,13 @@ impl PlacementService {
                     "{name} was moved or deleted by another command meanwhile; see `ferrymq qmgr list`"
                 )));
             }
-            if is_settled(&set) && self.serves(name).await {
+            let is_behind =
+                |r: &pb::Replica| r.role == "recovery" && !r.in_sync && added.contains(&r.node);
+            if is_settled(&set) && !set.replicas.iter().any(is_behind) && self.serves(name).await {
                 return Ok(());
             }
             let is_copied = |r: &pb::Replica| {
-                r.role == "learner"
+                matches!(r.role.as_str(), "learner" | "recovery")
                     && r.connected
                     && r.problem.is_empty()
                     && !r.in_sync

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ferrymq_cluster::planner::{Layout, Placed, Site};
+use ferrymq_cluster::planner::{Layout, Node, Placed};
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::storage_v1::placement_proposal::Change;
@@ -21,11 +21,11 @@ pub(super) fn is_same_set(one: &[String], other: &[String]) -> bool {
     BTreeSet::from_iter(one) == BTreeSet::from_iter(other)
 }
 
-/// Whether exactly the nodes of `REPLICAS` vote, and one of them is active. `settled` alone may date from before a change.
+/// Whether exactly the nodes of `REPLICAS` in the active site vote, and one of them is active. `settled` alone may date from before a change.
 pub(super) fn is_settled(set: &pb::ReplicaSet) -> bool {
     let is_in_place = |replica: &pb::Replica| {
         set.configured_nodes.contains(&replica.node)
-            && matches!(replica.role.as_str(), "active" | "replica")
+            && matches!(replica.role.as_str(), "active" | "replica" | "recovery")
     };
     set.settled
         && set.configured_nodes.contains(&set.active_node)
@@ -141,13 +141,16 @@ impl PlacementService {
             }
             nodes = self.nodes().await;
         }
-        let mut layout = Layout::default();
+        let (mut layout, sites) = (Layout::default(), self.host().metadata().sites());
         for node in &nodes {
-            let site = Site {
+            layout
+                .remote
+                .extend(sites.is_remote_name(&node.name).then(|| node.name.clone()));
+            let planned = Node {
                 zone: Some(node.zone.clone()).filter(|zone| !zone.is_empty()),
                 accepts: node.reachable && !node.draining && (is_alone || is_described(node)),
             };
-            layout.sites.insert(node.name.clone(), site);
+            layout.nodes.insert(node.name.clone(), planned);
         }
         let metadata = self.host().metadata();
         let (definitions, placements) = (metadata.definitions(), metadata.placements());
@@ -158,7 +161,7 @@ impl PlacementService {
             let active = set.as_ref().map(|set| &set.active_node);
             let active = active.filter(|node| !node.is_empty()).or(nodes.first());
             let is_steady = |set: &pb::ReplicaSet| {
-                is_settled(set) && set.replicas.iter().all(|r| r.connected && r.in_sync)
+                is_settled(set) && set.voting().all(|r| r.connected && r.in_sync)
             };
             let placed = Placed {
                 active: active.cloned(),

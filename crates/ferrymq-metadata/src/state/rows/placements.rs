@@ -1,4 +1,4 @@
-//! Applies changes of the placements. Their keys are `p`, then `n` and a node's id, or `q` and a queue manager's id.
+//! Applies changes of the placements. Their keys are `p`, then `k`, or `n` and a node's id, or `q` and a queue manager's id.
 //!
 //! Every change is safe to repeat, so none needs a remembered request.
 
@@ -18,6 +18,11 @@ use crate::placements::{CHANGED, Placements, UNCHANGED};
 
 const NODE: u8 = b'n';
 const QUEUE_MANAGER: u8 = b'q';
+const KEYS: u8 = b'k';
+
+fn keys_row(keys: &pb::KeyUse) -> (Vec<u8>, Vec<u8>) {
+    (vec![PLACEMENT, KEYS], keys.encode_to_vec())
+}
 
 fn node_row(node: &pb::NodePlacement) -> (Vec<u8>, Vec<u8>) {
     (node_key(node.id), node.encode_to_vec())
@@ -39,12 +44,14 @@ fn queue_manager_id(bytes: &[u8]) -> Option<QueueManagerId> {
 impl Placements {
     pub(super) fn row_count(&self) -> u64 {
         let homes: usize = self.homes.values().map(|table| table.len()).sum();
-        (homes + self.nodes.len() + self.queue_managers.len()) as u64
+        let keys = usize::from(!self.keys.ids.is_empty());
+        (homes + keys + self.nodes.len() + self.queue_managers.len()) as u64
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
         let nodes = self.nodes.values().map(node_row);
         self.home_rows()
+            .chain((!self.keys.ids.is_empty()).then(|| keys_row(&self.keys)))
             .chain(nodes)
             .chain(self.queue_managers.values().map(queue_manager_row))
     }
@@ -52,6 +59,7 @@ impl Placements {
     pub(super) fn load(&mut self, key: &[u8], value: &[u8]) -> Result<(), FormatError> {
         match key.get(1).copied() {
             Some(HOME) => self.load_home(value)?,
+            Some(KEYS) => self.keys = pb::KeyUse::decode(value)?,
             Some(NODE) => {
                 let node = pb::NodePlacement::decode(value)?;
                 self.nodes.insert(node.id, node);
@@ -83,6 +91,8 @@ impl Applicable {
             }
             Some(Change::DrainNode(id)) => self.set_draining(*id, true, changes),
             Some(Change::ReleaseNode(id)) => self.set_draining(*id, false, changes),
+            Some(Change::UseKey(id)) => self.set_key(id, true, changes),
+            Some(Change::RetireKey(id)) => self.set_key(id, false, changes),
             Some(change) => self.change_queue_manager(index, proposal, change, changes),
             None => None,
         };
@@ -90,6 +100,19 @@ impl Applicable {
             index,
             words: vec![done.map_or(UNCHANGED, |()| CHANGED).to_owned()],
         }
+    }
+
+    /// Uses or retires a key. The one in use cannot be retired.
+    fn set_key(&mut self, id: &String, uses: bool, changes: &mut Changes) -> Option<()> {
+        if !uses && self.placements.keys().last().is_none_or(|last| last == id) {
+            return None;
+        }
+        let keys = &mut Arc::make_mut(&mut self.placements).keys;
+        keys.ids.retain(|other| other != id);
+        keys.ids.extend(uses.then(|| id.clone()));
+        let (key, value) = keys_row(keys);
+        changes.put(key, value);
+        Some(())
     }
 
     fn set_draining(&mut self, id: u64, draining: bool, changes: &mut Changes) -> Option<()> {
@@ -182,6 +205,8 @@ impl Applicable {
             | Change::Delete(_)
             | Change::DescribeNode(_)
             | Change::DrainNode(_)
+            | Change::UseKey(_)
+            | Change::RetireKey(_)
             | Change::ReleaseNode(_) => return None,
         }
         let (key, value) = queue_manager_row(&record);
@@ -282,6 +307,19 @@ mod tests {
         let defined = stored.state.definitions.queue_managers.values().next();
         let checks = defined.unwrap().attributes.authority_checks;
         assert_eq!(checks, AuthorityChecks::Enabled);
+    }
+
+    #[test]
+    fn a_key_is_needed_from_its_use_until_it_is_retired() {
+        let mut stored = Stored::default();
+        assert!(stored.change(1, create()));
+        assert!(!stored.change(1, Change::RetireKey("a".into())));
+        for id in ["a", "b", "c", "b"] {
+            assert!(stored.change(1, Change::UseKey(id.into())));
+        }
+        assert!(!stored.change(1, Change::RetireKey("b".into())));
+        assert!(stored.change(1, Change::RetireKey("a".into())));
+        assert_eq!(stored.state.placements.keys(), ["c", "b"]);
     }
 
     #[test]

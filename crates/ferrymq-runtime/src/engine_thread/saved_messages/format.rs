@@ -10,9 +10,13 @@ use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageRow, ObjectId, Position, Sequence};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::encryption::Keys;
+
 const OWN: u64 = 0;
 const SHARED: u64 = 1;
 const REPEATED: u64 = 2;
+/// Added to the kind of a record whose row and body are envelopes.
+const ENCRYPTED: u64 = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
@@ -68,13 +72,18 @@ impl Format {
         }
     }
 
-    pub(super) fn encode(record: &Record, position: Position) -> Vec<u8> {
+    pub(super) fn encode(record: &Record, position: Position, keys: &Keys) -> Vec<u8> {
         let (kind, number, body) = match &record.body {
             Body::Own(body) => (OWN, 0, &body[..]),
             Body::Shared(number, body) => (SHARED, *number, &body[..]),
             Body::Repeated(number) => (REPEATED, *number, &[][..]),
         };
         let row = record.row.to_stored();
+        let sealed = keys.sealer().map(|it| (it.seal(&row), it.seal(body)));
+        let (kind, row, body) = match &sealed {
+            Some((row, body)) => (kind | ENCRYPTED, row, &body[..]),
+            None => (kind, &row, body),
+        };
         let header = [
             record.queue.get(),
             record.sequence.get(),
@@ -86,14 +95,19 @@ impl Format {
         ];
         let mut bytes = header.map(u64::to_le_bytes).concat();
         bytes.reserve_exact(row.len() + body.len() + size_of::<u64>());
-        bytes.extend_from_slice(&row);
+        bytes.extend_from_slice(row);
         bytes.extend_from_slice(body);
         let checksum = xxh3_64_with_seed(&bytes, position.get());
         bytes.extend(checksum.to_le_bytes());
         bytes
     }
 
-    pub(super) fn decode(self, file: &mut impl BufRead, position: Position) -> io::Result<Record> {
+    pub(super) fn decode(
+        self,
+        file: &mut impl BufRead,
+        position: Position,
+        keys: &Keys,
+    ) -> io::Result<Record> {
         let mut bytes = vec![0; self.header_bytes()];
         file.read_exact(&mut bytes)?;
         let mut header = bytes.as_slice();
@@ -118,14 +132,18 @@ impl Format {
         let (row, body) = bytes[self.header_bytes()..]
             .split_at_checked(row_bytes)
             .ok_or(io::ErrorKind::InvalidData)?;
+        let content = |bytes| match kind & ENCRYPTED {
+            0 => Ok(Bytes::copy_from_slice(bytes)),
+            _ => keys.open(bytes).map_err(io::Error::other),
+        };
         Ok(Record {
             queue: ObjectId::new(queue),
             sequence: Sequence::new(sequence),
             backout_count: u32::try_from(backouts).unwrap_or(u32::MAX),
-            row: MessageRow::from_stored(row).map_err(io::Error::other)?,
-            body: match kind {
-                OWN => Body::Own(Bytes::copy_from_slice(body)),
-                SHARED => Body::Shared(number, Bytes::copy_from_slice(body)),
+            row: MessageRow::from_stored(&content(row)?).map_err(io::Error::other)?,
+            body: match kind & !ENCRYPTED {
+                OWN => Body::Own(content(body)?),
+                SHARED => Body::Shared(number, content(body)?),
                 REPEATED => Body::Repeated(number),
                 _ => return Err(io::ErrorKind::InvalidData.into()),
             },
@@ -144,14 +162,18 @@ mod tests {
         616c7a0766657272796d7180018a9fb8e1ab34900101a80101c0010c180220046b657074627e71143584ebce";
 
     fn read_only_record(mut file: &[u8], position: Position) -> io::Result<Record> {
-        let record = Format::read(&mut file)?.decode(&mut file, position)?;
+        let record = Format::read(&mut file)?.decode(&mut file, position, &Keys::default())?;
         assert!(file.is_empty());
         Ok(record)
     }
 
     fn write(record: &Record) -> Vec<u8> {
         let signature = Format::SharedBodies.signature();
-        [signature, &Format::encode(record, Position::ZERO)].concat()
+        [
+            signature,
+            &Format::encode(record, Position::ZERO, &Keys::default()),
+        ]
+        .concat()
     }
 
     #[test]

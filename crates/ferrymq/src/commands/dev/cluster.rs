@@ -76,7 +76,7 @@ fn prepare(directory: &Path, count: u8, args: &DevArgs) -> Result<(), Failure> {
     if !first.exists() {
         let nodes = topology::plan(Some(count), &[], port, replicas)?;
         let nodes = topology::in_uniform_cluster(nodes, uniform)?;
-        return init::create(directory, &nodes, init::Start::Open, STORAGE);
+        return init::create(directory, &nodes, init::Start::Open, STORAGE, None);
     }
     let script = std::fs::read_to_string(first.with_file_name("objects.mqsc")).unwrap_or_default();
     if let Some(name) = uniform.filter(|name| !script.contains(&format!("UNICLUS('{name}')"))) {

@@ -8,12 +8,19 @@ use super::topology::{Listener, Node};
 use super::{ADMIN_CHANNEL, Start};
 
 pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
+    let site = |node: &Node| {
+        node.site
+            .map(|it| format!("site = \"{it}\"\n"))
+            .unwrap_or_default()
+    };
+    let placement = node.site.map(|_| format!("\n[placement]\n{}", site(node)));
     let peer = |node: &Node| {
         format!(
-            "\n[[cluster.peers]]\nid = {0}\nname = \"node{0}\"\npeer = \"{1}\"\nssl_peer = \"{2}\"\n",
+            "\n[[cluster.peers]]\nid = {0}\nname = \"node{0}\"\npeer = \"{1}\"\nssl_peer = \"{2}\"\n{3}",
             node.number,
             node.address(Listener::Peers),
-            node.subject()
+            node.subject(),
+            site(node),
         )
     };
     format!(
@@ -25,7 +32,7 @@ pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
         peer = node.bind_address(Listener::Peers),
         metrics = node.bind_address(Listener::Metrics),
         https = node.bind_address(Listener::Console),
-        replication = replication(&node.replicas(all)),
+        replication = replication(&node.replicas(all)) + &placement.unwrap_or_default(),
         extra = extra,
         peers = all.iter().map(peer).collect::<String>(),
     )
@@ -78,7 +85,7 @@ pub(super) fn definitions(node: &Node, all: &[Node], start: Start) -> String {
     };
     let others = all
         .iter()
-        .filter(|other| other.queue_manager != node.queue_manager);
+        .filter(|other| other.queue_manager != node.queue_manager && other.is_first());
     let (links, client_channels, joining) = match &node.uniform_cluster {
         Some(cluster) => (
             String::new(),

@@ -8,6 +8,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use ferrymq_metadata::MAIN_SITE;
+use ferrymq_runtime::encryption::Key;
 use ferrymq_tls::authority::{
     AUTHORITY_DAYS_DEFAULT, Authority, CertificatePaths, LEAF_DAYS_DEFAULT, Validity, parse_subject,
 };
@@ -16,11 +18,15 @@ use serde_json::json;
 use crate::cli::InitArgs;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, now};
+use crate::output::plural;
 pub(super) use files::shell_word;
 use topology::{Listener, Node};
 
 /// The server-connection channel that admits administrators.
 pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
+
+/// In the directory of each node.
+const KEY_FILE: &str = "message.keys";
 
 /// What the applications of a new cluster may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,10 +41,18 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     let named = names::check(&args.qmgrs, args.uniform.is_none())
         .map_err(|text| Failure::Usage(format!("--qmgrs: {text}")))?;
     let one_for_each = named.filter(|count| *count > 1 && args.hosts.is_empty());
-    let count = args.nodes.or(one_for_each);
-    let nodes = topology::plan(count, &args.hosts, args.port, args.replicas)?;
+    let like_recovery = args
+        .recovery_nodes
+        .filter(|_| args.hosts.is_empty() && args.replicas.is_none());
+    let count = args.nodes.or(one_for_each).or(like_recovery);
+    let replicas = args.replicas.or(like_recovery
+        .filter(|it| (3..=count.unwrap_or(0)).contains(it))
+        .and(Some(3)));
+    let nodes = topology::plan(count, &args.hosts, args.port, replicas)?;
     let nodes = topology::with_names(nodes, &args.qmgrs)?;
     let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
+    let nodes = topology::with_recovery_site(nodes, args.recovery_nodes, &args.recovery_hosts)?;
+    topology::check_connection_names(&nodes)?;
     let directory = &args.directory;
     let is_closed = args.closed || !(args.open || args.hosts.is_empty());
     let start = if is_closed {
@@ -46,21 +60,36 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     } else {
         Start::Open
     };
-    create(directory, &nodes, start, "")?;
+    let key = args.encrypt.then(Key::generate).transpose();
+    let key = key.map_err(|error| Failure::System(format!("cannot generate a key: {error}")))?;
+    let storage = key
+        .as_ref()
+        .map(|key| format!("key_file = \"{KEY_FILE}\"\nfirst_key = \"{}\"\n", key.id()));
+    create(
+        directory,
+        &nodes,
+        start,
+        &storage.unwrap_or_default(),
+        key.as_ref(),
+    )?;
     let output = &mut invocation.output;
-    let copies = nodes[0].replicas(&nodes).len();
+    let replicas = nodes[0].replicas(&nodes);
+    let recovery_copies = replicas.iter().filter(|it| it.is_recovery()).count();
+    let copies = replicas.len() - recovery_copies;
     if !output.is_text() {
         let node = |node: &Node| {
             json!({
                 "qmgr": node.queue_manager,
                 "address": node.address(Listener::Clients),
                 "config": configuration_path(directory, node.number),
+                "site": node.site.unwrap_or(MAIN_SITE),
             })
         };
         return output.document(&json!({
             "nodes": nodes.iter().map(node).collect::<Vec<_>>(),
             "replicas": copies,
             "closed": is_closed,
+            "key": key.as_ref().map(Key::id),
             "ccdt": directory.join("ccdt.json"),
             "admin_env": directory.join("admin.env"),
             "app_env": directory.join("app.env"),
@@ -68,16 +97,20 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     }
     let file = |name: &str| shell_word(&directory.join(name));
     output.line(&match copies {
+        _ if recovery_copies > 0 => format!("Each queue manager has {} in site main, and {recovery_copies} in site recovery.", plural(copies, "replica")),
         1 => "Each queue manager has a single copy: its messages are lost with its node's disk. For production, use --replicas 3.".to_owned(),
         _ => format!("Each queue manager has {copies} copies, one on each of {copies} nodes."),
     })?;
     output.line("Start each node. To run one on another machine, copy its directory there.")?;
     for node in &nodes {
         output.line(&format!(
-            "  ferrymq serve --config {}    # {} on {}",
+            "  ferrymq serve --config {}    # {} on {}{}",
             shell_word(&configuration_path(directory, node.number)),
             node.queue_manager,
-            node.address(Listener::Clients)
+            node.address(Listener::Clients),
+            node.site
+                .map(|it| format!(", site {it}"))
+                .unwrap_or_default()
         ))?;
     }
     output.line("Then:")?;
@@ -88,6 +121,12 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
     ))?;
     if is_closed {
         output.line("Applications can use only ORDERS and reply queues. Give a team its own queues and topics with `ferrymq team add NAME`.")?;
+    }
+    if key.is_some() {
+        output.line(&format!(
+            "Messages are encrypted. Keep a copy of {} apart from the nodes and their backups: a lost key means lost messages. Against theft of a disk, move each node's file to another volume, and change storage.key_file.",
+            file(&format!("node1/{KEY_FILE}"))
+        ))?;
     }
     output.line(&format!(
         "Keep {} safe: it signs certificates, and no node needs it.",
@@ -105,6 +144,7 @@ pub(super) fn create(
     nodes: &[Node],
     start: Start,
     extra: &str,
+    key: Option<&Key>,
 ) -> Result<(), Failure> {
     let failed =
         |error| Failure::Usage(format!("cannot write to {}: {error}", directory.display()));
@@ -162,6 +202,9 @@ pub(super) fn create(
         ferrymq_runtime::data_directory::create_data_directory(
             &staging.path().join(&name).join("data"),
         )?;
+        if let Some(key) = key {
+            super::key::add(&staging.path().join(&name).join(KEY_FILE), key).map_err(failed)?;
+        }
         write(&format!("{name}/ca.crt"), &root.certificate_pem)?;
         write(
             &format!("{name}/ferrymq.toml"),

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 
+use ferrymq_metadata::MAIN_SITE;
+use ferrymq_objects::CONNECTION_NAME_LENGTH_MAX;
 use ferrymq_types::{ClusterName, QueueManagerName};
 use rustls::pki_types::ServerName;
 
@@ -26,8 +28,10 @@ const FREE_PORTS: Range<u16> = 2000..12_000;
 
 const FREE_PORT_ATTEMPTS: usize = 100;
 
+const RECOVERY_SITE: &str = "recovery";
+
 /// One node of a new cluster.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Node {
     /// Counted from 1.
     pub(super) number: usize,
@@ -39,12 +43,18 @@ pub(crate) struct Node {
     /// How many nodes hold its queue manager.
     replicas: u8,
     pub(super) uniform_cluster: Option<ClusterName>,
+    /// `None` in a cluster with one site.
+    pub(super) site: Option<&'static str>,
 }
 
 impl Node {
     /// Whether it creates its queue manager. Each queue manager has one such node.
-    pub(crate) const fn is_first(&self) -> bool {
-        !self.is_shared || self.number == 1
+    pub(crate) fn is_first(&self) -> bool {
+        !self.is_recovery() && (!self.is_shared || self.number == 1)
+    }
+
+    pub(crate) fn is_recovery(&self) -> bool {
+        self.site == Some(RECOVERY_SITE)
     }
 
     /// The nodes that list its queue manager in `node.qmgrs`.
@@ -55,7 +65,7 @@ impl Node {
 
     /// Nodes, administrators and applications each have their own OU, because SSLPEER ignores attributes that it does not name.
     pub(crate) fn subject(&self) -> String {
-        if self.is_shared {
+        if self.is_shared || self.is_recovery() {
             return format!("CN=node{},OU=Nodes,O=FerryMQ", self.number);
         }
         format!("CN={},OU=Nodes,O=FerryMQ", self.queue_manager)
@@ -73,19 +83,24 @@ impl Node {
         }
     }
 
-    /// The nodes that hold its queue manager: the one that creates it, and the next ones.
+    /// The nodes that hold its queue manager: the one that creates it and the next ones, then their like in the recovery site.
     pub(crate) fn replicas<'a>(&self, all: &'a [Self]) -> Vec<&'a Self> {
-        all.iter()
-            .cycle()
-            .skip(if self.is_shared { 0 } else { self.number - 1 })
-            .take(self.replicas.into())
+        let first = all
+            .iter()
+            .position(|it| it.queue_manager == self.queue_manager);
+        let of_site = |site: &'a [Self]| {
+            let count = site.len().min(self.replicas.into());
+            site.iter().cycle().skip(first.unwrap_or(0)).take(count)
+        };
+        all.chunk_by(|a, b| a.site == b.site)
+            .flat_map(of_site)
             .collect()
     }
 
     /// An SSLPEER pattern for every node that may run its queue manager, including later replacements.
     pub(crate) fn peer_pattern(&self) -> String {
         match self.replicas {
-            1 if self.uniform_cluster.is_none() => self.subject(),
+            1 if self.uniform_cluster.is_none() && self.site.is_none() => self.subject(),
             _ => "OU=Nodes,O=FerryMQ".to_owned(),
         }
     }
@@ -154,7 +169,7 @@ pub(crate) fn plan(
         )));
     }
     let highest =
-        u16::MAX - (Listener::Console as u16 - Listener::Clients as u16) - u16::from(NODES_MAX);
+        u16::MAX - (Listener::Console as u16 - Listener::Clients as u16) - 2 * u16::from(NODES_MAX);
     match port.unwrap_or(Listener::Clients as u16) {
         0 => on_free_ports(&hosts, replicas),
         port if port > highest => Err(Failure::Usage(format!(
@@ -202,6 +217,60 @@ pub(crate) fn in_uniform_cluster(
     Ok(nodes)
 }
 
+/// Applies `--recovery-nodes` and `--recovery-hosts`. Each node stands in for the node at its place in the main site.
+pub(super) fn with_recovery_site(
+    mut nodes: Vec<Node>,
+    count: Option<u8>,
+    hosts: &[String],
+) -> Result<Vec<Node>, Failure> {
+    if count.is_none() && hosts.is_empty() {
+        return Ok(nodes);
+    }
+    let usage = |text: String| Failure::Usage(text.replace("--", "--recovery-"));
+    let hosts = checked_hosts(count, hosts).map_err(usage)?;
+    let (main, copies) = (nodes.len(), hosts.len().min(nodes[0].replicas.into()));
+    if loopback(hosts[0]).is_some() != loopback(&nodes[0].host).is_some() {
+        return Err(Failure::Usage(
+            "the sites could not reach each other; name the machines of both, with --hosts and --recovery-hosts".to_owned(),
+        ));
+    }
+    if hosts.len() > main || copies.is_multiple_of(2) {
+        return Err(Failure::Usage(format!(
+            "the recovery site cannot have {} nodes; give it as many as the main site ({main}), or a smaller odd number",
+            hosts.len()
+        )));
+    }
+    nodes
+        .iter_mut()
+        .for_each(|node| node.site = Some(MAIN_SITE));
+    for (index, host) in hosts.into_iter().enumerate() {
+        nodes.push(Node {
+            number: main + index + 1,
+            host: host.to_owned(),
+            client_port: next_port(&nodes, host, nodes[0].client_port),
+            site: Some(RECOVERY_SITE),
+            ..nodes[index].clone()
+        });
+    }
+    Ok(nodes)
+}
+
+/// A channel to a queue manager lists all its replicas in one `CONNAME`.
+pub(super) fn check_connection_names(nodes: &[Node]) -> Result<(), Failure> {
+    let length = |node: &Node| {
+        let replicas = node.replicas(nodes).into_iter();
+        Vec::from_iter(replicas.map(Node::connection_name))
+            .join(",")
+            .len()
+    };
+    match nodes.iter().map(length).max() {
+        Some(length) if length > CONNECTION_NAME_LENGTH_MAX => Err(Failure::Usage(format!(
+            "the hosts and ports of one queue manager take {length} characters, but CONNAME holds {CONNECTION_NAME_LENGTH_MAX}; use shorter host names or fewer replicas"
+        ))),
+        _ => Ok(()),
+    }
+}
+
 fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, String> {
     let hosts: Vec<&str> = hosts.iter().map(|host| host.trim()).collect();
     match (count.map(usize::from), hosts.len()) {
@@ -236,13 +305,17 @@ fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, Strin
 }
 
 /// Nodes that share a host get consecutive ports.
+fn next_port(nodes: &[Node], host: &str, first: u16) -> u16 {
+    let neighbour = nodes
+        .iter()
+        .rfind(|node| machine(&node.host) == machine(host));
+    neighbour.map_or(first, |node| node.client_port + 1)
+}
+
 fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     for (number, &host) in (1..).zip(hosts) {
-        let neighbour = nodes
-            .iter()
-            .rfind(|node| machine(&node.host) == machine(host));
-        let client_port = neighbour.map_or(port, |node| node.client_port + 1);
+        let client_port = next_port(&nodes, host, port);
         nodes.push(Node {
             number,
             queue_manager: format!("QM{number}"),
@@ -251,6 +324,7 @@ fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
             client_port,
             replicas,
             uniform_cluster: None,
+            site: None,
         });
     }
     nodes
@@ -263,9 +337,10 @@ fn on_free_ports(hosts: &[&str], replicas: u8) -> Result<Vec<Node>, Failure> {
             .map_err(|error| Failure::System(format!("cannot generate random numbers: {error}")))?;
         let port =
             FREE_PORTS.start + u16::from_le_bytes(random) % (FREE_PORTS.end - FREE_PORTS.start);
-        let nodes = on_port(hosts, port, replicas);
-        if nodes.iter().all(Node::has_free_ports) {
-            return Ok(nodes);
+        // Twice the hosts leave room for a recovery site.
+        let with_room = on_port(&hosts.repeat(2), port, replicas);
+        if with_room.iter().all(Node::has_free_ports) {
+            return Ok(on_port(hosts, port, replicas));
         }
     }
     Err(Failure::System(

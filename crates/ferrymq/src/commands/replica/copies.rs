@@ -46,7 +46,7 @@ pub(super) fn print(copies: &Copies, output: &mut Output) -> Result<(), Failure>
     Ok(())
 }
 
-pub(super) fn document(copy: &StoredCopy) -> Value {
+pub(crate) fn document(copy: &StoredCopy) -> Value {
     json!({
         "node": copy.node,
         "state": copy.state,

@@ -1,10 +1,12 @@
 //! The state of replicas as a table and as JSON.
 
+use std::time::Duration;
+
 use ferrymq_client::admin_wire::{Problem, Replica, ReplicaSet};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::layout::{or_dash, table};
+use crate::layout::{given, or_dash, table};
 use crate::output::Output;
 
 /// Prints a row for each replica, and the problems on stderr.
@@ -26,8 +28,15 @@ pub(crate) fn print(
         // Only an active replica can measure these.
         "LAG BYTES" => or_dash(set.quorum.then_some(replica.lag_bytes)),
         "QUORUM" => quorum(set),
+        "SITE" => replica.site,
+        "LAG SECONDS" => format!("{:.1}", lag_seconds(replica)),
     });
-    table.print(output)?;
+    let has_sites = sets
+        .iter()
+        .flat_map(|set| &set.replicas)
+        .any(|it| !it.site.is_empty());
+    let table = table.optional("SITE", has_sites);
+    table.optional("LAG SECONDS", has_sites).print(output)?;
     output.flush()?;
     for problem in problems {
         output.remark(&problem.to_string());
@@ -39,8 +48,12 @@ fn quorum(set: &ReplicaSet) -> String {
     if !set.quorum {
         return "none".to_owned();
     }
-    let in_sync = set.replicas.iter().filter(|replica| replica.in_sync);
-    format!("{}/{}", in_sync.count(), set.replicas.len())
+    let in_sync = set.voting().filter(|replica| replica.in_sync);
+    format!("{}/{}", in_sync.count(), set.voting().count())
+}
+
+fn lag_seconds(replica: &Replica) -> f64 {
+    Duration::from_millis(replica.lag_ms).as_secs_f64()
 }
 
 pub(crate) fn document(set: &ReplicaSet) -> Value {
@@ -52,6 +65,8 @@ pub(crate) fn document(set: &ReplicaSet) -> Value {
             "in_sync": replica.in_sync,
             "lag_entries": replica.lag_entries,
             "lag_bytes": replica.lag_bytes,
+            "lag_seconds": lag_seconds(replica),
+            "site": given(&replica.site),
             "problem": Some(&replica.problem).filter(|text| !text.is_empty()),
         })
     };
