@@ -43,19 +43,18 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
-    // Some series exist only after a channel has dead-lettered a message or is held, and some only for replicas.
+    // Some series exist only after a channel has dead-lettered a message or is held, and some only with a recovery site.
     let script = r#"
-        ferrymq init c --nodes 2 --port $port
+        ferrymq init c --nodes 2 --recovery-nodes 1 --port $port
         elect_after 2s c
-        printf '[replication]\nnodes = ["node2"]\n' >>c/node2/ferrymq.toml
         revocation_list c/certs >c/node2/ca.crl
         sed -i 's/^\[tls\]/&\ncrl = ["ca.crl"]/' c/node2/ferrymq.toml
-        for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.out & done
+        for n in 1 2 3; do ferrymq serve --config c/node$n/ferrymq.toml >$n.out & done
         eventually 'grep metrics 1.out && grep metrics 2.out'
         . c/app.env
         ferrymq put MISSING@QM2 undeliverable --persistent
         url=$(sed -n 's/metrics are on //p' 2.out)/metrics
-        eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape && grep ^ferrymq_replica_lag scrape'
+        eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape && grep ^ferrymq_site_lag scrape'
         . c/admin.env
         ferrymq channel stop QM2.TO.QM1 -m QM2
         ferrymq put ORDERS@QM1 held -m QM2

@@ -41,6 +41,7 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ),
     ("node/description::publish", &[], &[]),
     ("node/health::report_until_shutdown", &[], &[]),
+    ("node/keys::follow", &[], &[]),
     ("node/monitor::watch_machine", &[], &[]),
     ("node/monitor::watch_members", &[], &[]),
     ("node/recheck::run", &[], &[Connections]),
@@ -134,6 +135,9 @@ mod tests {
         services/placement/leftovers::final_depth services/placement/moves::wait_settled
         services/placement/survey::layout services/placement::pause services/replication::until_serving
         services/placement/temporary::check_backlogs sessions/evacuation::wait
+        engine_thread/reads::decrypt node/keys::use_first services/keys::start_using
+        replication/sites::confirm replication/transport::definitions_for
+        services/placement/site_switch::wait_for_site services/site_recovery::continue_here services/site_recovery::run
         sessions::dismiss store_format::follow_command_version subscriptions/joining::run subscriptions/merge::wait_for_turn
         subscriptions/promises::withdraw_from subscriptions/transfer::disconnect_users";
 

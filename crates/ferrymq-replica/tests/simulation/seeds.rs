@@ -96,19 +96,36 @@ fn seeds() -> Range<u64> {
 
 fn run_share(scenario: Scenario, is_own: fn(&u64) -> bool, reached: &[&str]) -> Result<(), Failed> {
     let seeds = seeds();
-    let are_enough = seeds == FIXED_SEEDS || seeds.end - seeds.start >= SEEDS_TO_REACH_ALL;
+    if seeds == FIXED_SEEDS {
+        // Any change of timing changes what a seed does, so further seeds run until each event has occurred.
+        let all = (0..SEEDS_TO_REACH_ALL * 2).filter(is_own);
+        return run_until(scenario, all, FIXED_SEEDS.end, reached);
+    }
+    let are_enough = seeds.end - seeds.start >= SEEDS_TO_REACH_ALL;
     let reached = if are_enough { reached } else { &[] };
     run_all(scenario, seeds.filter(is_own), reached)
 }
 
-/// Prints the trace of the first seed that fails.
 fn run_all(
     scenario: Scenario,
     seeds: impl Iterator<Item = u64>,
     reached: &[&str],
 ) -> Result<(), Failed> {
+    run_until(scenario, seeds, u64::MAX, reached)
+}
+
+/// Prints the trace of the first seed that fails. Seeds from `spare` on run only while an event is missing.
+fn run_until(
+    scenario: Scenario,
+    seeds: impl Iterator<Item = u64>,
+    spare: u64,
+    reached: &[&str],
+) -> Result<(), Failed> {
     let (mut counts, mut failed) = (BTreeMap::<&str, u64>::new(), Vec::new());
     for seed in seeds {
+        if seed >= spare && reached.iter().all(|kind| counts.contains_key(kind)) {
+            break;
+        }
         let (has_passed, trace) = run(scenario, seed);
         if !has_passed {
             if failed.is_empty() {

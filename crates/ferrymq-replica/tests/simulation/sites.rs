@@ -25,7 +25,9 @@ fn set_link(cluster: &Cluster, delay_millis: u64, is_cut: bool) {
 pub async fn bad_link(cluster: &mut Cluster) {
     cluster.ledger().fix_roles();
     set_link(cluster, pick(&[40, 2000]), random(0..2) == 0);
-    // The leader purges what the other site lacks.
+    // Calls over a cut link time out, and then the leader purges what the other site lacks.
+    cluster.set_load(Load::Light);
+    sleep(Duration::from_secs(12)).await;
     cluster.set_load(Load::Heavy);
     cluster.wait_for_commits(20).await;
     cluster.set_load(Load::Light);
