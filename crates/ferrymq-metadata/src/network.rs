@@ -334,7 +334,10 @@ impl NetTransferLeader<TypeConfig> for Connection {
         };
         let ask = |mut client: PeerClient| async move { client.transfer_leader(request).await };
         let response = self.call(VOTE_TIMEOUT, ask).await.map_err(unreachable)?;
-        (response.refused).map_or(Ok(Ok(())), |why| Err(unreachable(format!("{why:?}"))))
+        if let Some(why) = response.refused {
+            return Err(unreachable(format!("{why:?}")));
+        }
+        Ok(Ok(()))
     }
 }
 

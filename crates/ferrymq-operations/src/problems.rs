@@ -41,7 +41,12 @@ pub fn definitions_problem(member: &Member, needed: u64) -> Option<Problem> {
     let (what, remedy) = if member.role == "unreachable" {
         (
             "cannot be reached".to_owned(),
-            "Start it, or repair the network",
+            // The problem of an excluded node has its own remedy.
+            if member.problem.contains("--replace") {
+                ""
+            } else {
+                "Start it, or repair the network"
+            },
         )
     } else if !member.problem.is_empty() {
         ("has a problem".to_owned(), "")

@@ -25,7 +25,7 @@ fn no_file_of_any_node_or_backup_has_a_marked_message() {
 
         # Dead letters, a stream's copy, a move, a publication, channels, and a key of order.
         send Q; ferrymq get Q --rollback >/dev/null; depth DLQ.Q 1
-        send Q; ferrymq move Q MOVED --yes
+        send Q; ferrymq move Q MOVED --all --yes
         ferrymq pub news --retain "$(mark | tee -a marks)"
         send ORDERS.QM2; send LOST; send KEYED
         eventually 'FERRYMQ_QMGR=QM2 depth DEAD.LETTER.QUEUE 1'
@@ -68,9 +68,9 @@ fn keys_rotate_and_a_restored_backup_needs_them() {
         ferrymq key use $old
         send A
         # With its envelope, this body takes one more row.
-        head -c 262140 /dev/urandom | base64 -w0 | head -c 262140 >long; ferrymq put A --file long
+        head -c 262140 /dev/urandom | base64 -w0 | head -c 262140 >long; ferrymq put A @long
         new=$(ferrymq key add c/node1/keys); ferrymq key use $new
-        ferrymq move A B --yes; send B
+        ferrymq move A B --all --yes; send B
         refused ferrymq key retire $new | grep 'is in use'
         ferrymq backup create ~/backup; stop 1
         clean c backup
@@ -79,7 +79,7 @@ fn keys_rotate_and_a_restored_backup_needs_them() {
         rm -r c/node1/data; ferrymq backup restore backup c/node1/data
         mv c/node1/keys both; ferrymq key add c/node1/keys
         serve 1; ready 1
-        refused ferrymq cluster health | grep "key $old and key $new is missing"
+        refused ferrymq cluster health | grep "key $old is missing, and key $new is missing"
         refused ferrymq get B
         cp both c/node1/keys; eventually 'depth B 4'
 
@@ -87,9 +87,11 @@ fn keys_rotate_and_a_restored_backup_needs_them() {
         echo typo >>c/node1/keys
         eventually "ferrymq cluster health 2>&1 | grep 'cannot read its keys'"
         ferrymq key list | grep "$new.*in-use"; cp both c/node1/keys
+        chmod 644 c/node1/keys; eventually "ferrymq cluster health 2>&1 | grep 'mode 0644'"; chmod 600 c/node1/keys
 
         # A key that was retired too early is asked for, and nothing is taken for damage.
-        ferrymq key retire $old; stop 1; grep -v $old both >c/node1/keys; serve 1; ready 1
+        ferrymq key retire $old; ferrymq key list | grep "$old.*optional"
+        stop 1; grep -v $old both >c/node1/keys; serve 1; ready 1
         ferrymq get B | grep -Ff plain
         ferrymq get B >second &
         eventually "ferrymq cluster health 2>&1 | grep 'key $old is missing'"

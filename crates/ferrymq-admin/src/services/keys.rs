@@ -127,13 +127,13 @@ impl pb::keys_server::Keys for KeysService {
         let placements = self.0.server.host().metadata().placements();
         let needed = placements.keys();
         let listed = nodes.iter().flat_map(|(_, it)| it).flat_map(|it| &it.keys);
-        let unused = BTreeSet::from_iter(listed.filter(|id| !needed.contains(id)));
-        let keys = needed.iter().rev().chain(unused).map(|id| pb::KeyStatus {
+        let optional = BTreeSet::from_iter(listed.filter(|id| !needed.contains(id)));
+        let keys = needed.iter().rev().chain(optional).map(|id| pb::KeyStatus {
             id: id.clone(),
             state: match needed.iter().rev().position(|it| it == id) {
                 Some(0) => "in-use",
                 Some(_) => "needed",
-                None => "unused",
+                None => "optional",
             }
             .to_owned(),
             missing_nodes: names(&nodes, |it| it.is_some_and(|it| !it.keys.contains(id))),

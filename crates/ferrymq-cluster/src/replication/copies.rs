@@ -133,7 +133,7 @@ pub async fn local(replication: &Replication, name: &QueueManagerName) -> pb::St
         }
         if Instant::now() >= deadline {
             let why = "the node has not examined its store yet".to_owned();
-            let why = registry.problem(name).unwrap_or(why);
+            let why = (registry.problem(name).or(replication.site_problem())).unwrap_or(why);
             break (CopySummary::without_end(CopyState::Unknown), Some(why));
         }
         sleep(POLL_INTERVAL).await;

@@ -128,9 +128,16 @@ impl Replication {
             lag_ms: u64::try_from(replica.lag.as_millis()).unwrap_or(u64::MAX),
             problem: replica.problem.unwrap_or_default(),
         });
+        // A copy in the recovery site is never counted among the voters, even before it is known.
+        let has_voter = configured_nodes.iter().any(|it| !sites.is_remote_name(it));
         let missing = configured_nodes.iter().map(|node| pb::Replica {
             node: node.clone(),
-            role: "missing".to_owned(),
+            role: if has_voter && sites.is_remote_name(node) {
+                "recovery"
+            } else {
+                "missing"
+            }
+            .to_owned(),
             site: site(node),
             ..pb::Replica::default()
         });

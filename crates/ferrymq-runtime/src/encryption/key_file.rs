@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::{self, Syntax};
@@ -10,14 +11,24 @@ use super::envelope::Key;
 
 const LENGTH_MAX: u64 = 1 << 20;
 
+/// As for a private key of TLS.
+const MODE_MAX: u32 = 0o640;
+
 const HEADING: &str = "# FerryMQ keys for stored messages. Every node needs the same file. A lost key means lost messages.\n";
 
 /// The text of a key file, and its keys. No error quotes the file.
 ///
 /// # Errors
-/// It cannot be read, or a line is no key.
+/// It cannot be read, everyone can read it, or a line is no key.
 pub fn read(path: &Path) -> io::Result<(String, Vec<Key>)> {
-    let text = text_file::read(File::open(path)?, Syntax::Toml, LENGTH_MAX)?;
+    let file = File::open(path)?;
+    let mode = file.metadata()?.mode() & 0o7777;
+    if mode & !MODE_MAX != 0 {
+        return Err(io::Error::other(format!(
+            "it has mode {mode:04o}; run chmod 600 on it (or 640 to let its group read it)"
+        )));
+    }
+    let text = text_file::read(file, Syntax::Toml, LENGTH_MAX)?;
     let mut keys = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
         let digits = line.split('#').next().unwrap_or_default().trim();

@@ -128,7 +128,7 @@ impl Keys {
         (!missing.is_empty()).then(|| {
             format!(
                 "key {} is missing: {}; give this node the cluster's key file",
-                missing.join(" and key "),
+                missing.join(" is missing, and key "),
                 self.source(state)
             )
         })

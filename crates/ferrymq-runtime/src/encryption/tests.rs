@@ -12,6 +12,7 @@ fn keys(file: &Path, all: &[&Key], in_use: Option<&Key>) -> Keys {
         key_file::extended(Some(&text), key)
     });
     std::fs::write(file, text).unwrap();
+    std::fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
     let keys = Keys::new(Some(file.to_owned()));
     keys.refresh(|| Vec::from_iter(in_use.map(Key::id)));
     keys

@@ -21,7 +21,7 @@ pub(crate) struct InitArgs {
     /// Name of each node's queue manager, separated by commas, or one name for one queue manager with a replica on every node. Clusters that exchange messages need different names [default: QM1,QM2,...]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse::name::<QueueManagerName>)]
     pub(crate) qmgrs: Vec<QueueManagerName>,
-    /// Keep each queue manager on this many of the nodes: 1, 3 or 5 [default: 3 if --hosts names three or more machines, or with three or more recovery nodes; otherwise 1]
+    /// Keep each queue manager on this many of the nodes: 1, 3 or 5 [default: 3 if --hosts names three or more machines, or with three or more nodes and a recovery site; otherwise 1]
     #[arg(long, value_name = "N")]
     pub(crate) replicas: Option<u8>,
     /// Make the queue managers one uniform cluster, whose queues of one name act as one queue [default name: UNIFORM]

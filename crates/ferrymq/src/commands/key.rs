@@ -20,7 +20,7 @@ pub(super) async fn run(invocation: &mut Invocation, command: KeyCommand) -> Res
     match command {
         KeyCommand::Add { file } => {
             let key = Key::generate().and_then(|key| add(&file, &key).map(|()| key));
-            let id = key.map_err(cannot("extend", &file))?.id();
+            let id = key.map_err(cannot("add a key to", &file))?.id();
             invocation.output.remark(&format!(
                 "keep a copy of {} apart from the backups, and give it to every node; then run `ferrymq key use {id}`",
                 file.display()

@@ -255,8 +255,11 @@ impl PlacementService {
             if set.quorum && set.replicas.iter().any(is_copied) {
                 progress_at = Instant::now();
             } else if progress_at.elapsed() >= TAKEOVER_WAIT {
+                let impaired = set.replicas.iter().find(|r| !r.problem.is_empty());
+                let cause = impaired.map(|r| format!(" ({}: {})", r.node, r.problem));
+                let cause = cause.unwrap_or_default();
                 return Err(refused(format!(
-                    "the replicas of {name} on {} have made no progress for {TAKEOVER_WAIT:?}; no message is lost. See `ferrymq replica status {name}`, then repeat the command",
+                    "the replicas of {name} on {} have made no progress for {TAKEOVER_WAIT:?}{cause}; no message is lost. See `ferrymq replica status {name}`, then repeat the command",
                     nodes.join(", ")
                 )));
             }

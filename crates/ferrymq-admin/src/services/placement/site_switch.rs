@@ -18,8 +18,13 @@ impl PlacementService {
         site: &str,
         who: &str,
     ) -> Result<pb::SwitchSiteResponse, Status> {
-        self.catch_up().await?;
         let metadata = self.host().metadata();
+        Box::pin(metadata.current()).await.map_err(|error| {
+            let text = format!(
+                "{error}; if the active site is lost, see `ferrymq cluster recover --site {site}`"
+            );
+            call_error_with(error.reason(), text).to_status()
+        })?;
         let (sites, definitions) = (metadata.sites(), metadata.definitions());
         let nodes = metadata.nodes();
         let mut names = Vec::from_iter(nodes.iter().filter_map(|node| sites.of(node.id)));
@@ -65,7 +70,7 @@ impl PlacementService {
             return Ok(());
         };
         Err(refused(format!(
-            "nothing was switched, because the copy of {name} on {} is not in sync{}; wait with `ferrymq replica status --wait`, and repeat the command",
+            "nothing was switched, because the copy of {name} on {} is not in sync{}; see `ferrymq cluster health`, and repeat the command when it is",
             copy.node,
             if copy.problem.is_empty() {
                 String::new()

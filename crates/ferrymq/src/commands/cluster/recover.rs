@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ferrymq_metadata::{ForcedRecovery, RecoveryOptions};
+use ferrymq_metadata::{ForcedRecovery, MAIN_SITE, RecoveryOptions};
 use ferrymq_node::{Recovered, SiteCopies, recover_definitions};
 use ferrymq_runtime::config::NodeConfig;
 use serde::Serialize;
@@ -128,6 +128,7 @@ pub(super) async fn run(
     let config = NodeConfig::load(config_file)?;
     crate::commands::data_owner::warn_if_root(invocation, &config.node.data_dir);
     let node = config.node.name.clone();
+    let in_site = config.site() != MAIN_SITE;
     let is_confirmed = invocation.options.yes;
     let options = RecoveryOptions {
         is_confirmed,
@@ -150,7 +151,12 @@ pub(super) async fn run(
         }
         return Err(Failure::Usage(format!(
             "{node} would become the only voter, and every other node would have to join again. \
-             Changes that only they have would be lost. Make sure that they are stopped, then confirm with --yes"
+             Changes that only they have would be lost. Make sure that they are stopped, then confirm with --yes{}",
+            if in_site {
+                ". To keep the other nodes of its site, add --site"
+            } else {
+                ""
+            }
         )));
     }
     if !output.is_text() {

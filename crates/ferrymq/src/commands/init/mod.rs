@@ -45,9 +45,8 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
         .recovery_nodes
         .filter(|_| args.hosts.is_empty() && args.replicas.is_none());
     let count = args.nodes.or(one_for_each).or(like_recovery);
-    let replicas = args.replicas.or(like_recovery
-        .filter(|it| (3..=count.unwrap_or(0)).contains(it))
-        .and(Some(3)));
+    let three = like_recovery.filter(|_| count >= Some(3)).and(Some(3));
+    let replicas = args.replicas.or(three);
     let nodes = topology::plan(count, &args.hosts, args.port, replicas)?;
     let nodes = topology::with_names(nodes, &args.qmgrs)?;
     let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
