@@ -49,8 +49,9 @@ impl<T: Message, U> Encoder for CopyingCodec<T, U> {
     fn encode(&mut self, item: T, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
         // Otherwise the buffer doubles, and is copied, several times for each frame.
         out.reserve(item.encoded_len());
-        item.encode(out)
-            .map_err(|error| Status::internal(error.to_string()))
+        // `encode` would compute the length once more, to check that there is room.
+        item.encode_raw(out);
+        Ok(())
     }
 }
 

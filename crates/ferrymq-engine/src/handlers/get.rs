@@ -545,8 +545,9 @@ impl GetHandler<'_> {
                     (queue, sequence),
                     backout_count,
                 );
+                let threshold = self.queues.threshold(self.catalog, queue);
                 let noted = self.transactions.note_delivery(
-                    self.catalog,
+                    threshold,
                     self.journal,
                     self.queues,
                     step,
@@ -555,7 +556,7 @@ impl GetHandler<'_> {
                 );
                 after = after.max(noted);
                 // One that was read for this get is kept as well: its message may not be in memory when it fails.
-                let row = match self.queues.threshold(self.catalog, queue) {
+                let row = match threshold {
                     Some(_) => Some(
                         found
                             .row

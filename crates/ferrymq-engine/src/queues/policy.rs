@@ -8,7 +8,7 @@ use ferrymq_types::{
     Timestamp, TransmissionHeader,
 };
 
-use super::Queues;
+use super::{QueueState, Queues};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::RELEASES_MAX;
@@ -28,6 +28,11 @@ pub(super) fn policy_of_deleted(
     }
 }
 
+fn keeps_failures(catalog: &Catalog, queue: &QueueState) -> bool {
+    let definition = queue.definition();
+    definition.is_some_and(|it| catalog.qmgr().usage_of(it).is_last())
+}
+
 impl Queues {
     /// How many failed deliveries take a message off a queue: `BOTHRESH`, or what the policies say. None on the queues that keep what
     /// failed, from which nothing is dead-lettered again.
@@ -38,13 +43,12 @@ impl Queues {
             0 => q.redelivery.as_ref()?.max_failures?,
             threshold => threshold,
         };
-        (!self.is_last(catalog, queue)).then_some(threshold)
+        (!keeps_failures(catalog, q)).then_some(threshold)
     }
 
     /// Whether messages that fail on a queue stay there, whatever happens: it is one of those that keep what failed.
     pub(crate) fn is_last(&self, catalog: &Catalog, queue: ObjectId) -> bool {
-        let definition = self.definition(queue);
-        definition.is_some_and(|d| catalog.qmgr().usage_of(d).is_last())
+        self.get(queue).is_some_and(|q| keeps_failures(catalog, q))
     }
 
     /// Whether a message was backed out so often that its queue gives it up.

@@ -17,7 +17,7 @@ impl Transactions {
     /// waits for it; else only if the unit of work lasts (rule U14).
     pub(crate) fn note_delivery(
         &mut self,
-        catalog: &Catalog,
+        threshold: Option<u32>,
         journal: &mut Journal,
         queues: &mut Queues,
         step: &mut Step<'_>,
@@ -35,15 +35,13 @@ impl Transactions {
             consumer.defers_counts = true;
             return entry.position;
         }
-        if queues.threshold(catalog, queue).is_none() {
+        let Some(threshold) = threshold else {
             let due = step.now.saturating_add(DELIVERY_NOTE_DELAY);
             self.notes.push_back((due, queue, sequence));
             return Position::ZERO;
-        }
+        };
         let mut delivery = DeliveryCount::of(count);
-        if queues.is_last_attempt(catalog, queue, entry.backout_count)
-            && (!queues.is_suspect(queue, sequence) || self.is_prefetch(unit))
-        {
+        if count >= threshold && (!queues.is_suspect(queue, sequence) || self.is_prefetch(unit)) {
             // A crash now must not use up its last attempt, but make it a suspect.
             if entry.backout_count > 0 {
                 return entry.position;
@@ -77,8 +75,9 @@ impl Transactions {
                 && entry.backout_count > 0
                 && !queues.is_last_attempt(catalog, queue, entry.backout_count)
             {
-                let locked = (into, queue, sequence);
-                self.note_delivery(catalog, journal, queues, step, locked, &entry);
+                let (threshold, locked) =
+                    (queues.threshold(catalog, queue), (into, queue, sequence));
+                self.note_delivery(threshold, journal, queues, step, locked, &entry);
             }
         }
     }
