@@ -356,7 +356,7 @@ pub fn replica_options(config: &NodeConfig) -> ReplicaOptions {
         rocks_options(config),
         store_options(&config.storage),
     )
-    .with_summaries(summary_options().for_replica())
+    .with_summaries(summary_options())
 }
 
 fn summary_options() -> SummaryOptions {

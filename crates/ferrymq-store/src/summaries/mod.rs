@@ -65,15 +65,8 @@ impl SummaryOptions {
             rule,
             span_rows: 8 * 1024,
             slack_rows: 128 * 1024,
-            messages_min: 1024 * 1024,
+            messages_min: 512 * 1024,
         }
-    }
-
-    /// For a replica, whose applications wait while it takes over: summarises a store of half the size.
-    #[must_use]
-    pub const fn for_replica(mut self) -> Self {
-        self.messages_min /= 2;
-        self
     }
 
     /// For tests: summarises even the smallest store, in spans of this many rows.
