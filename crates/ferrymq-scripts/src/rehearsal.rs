@@ -254,7 +254,12 @@ impl Rehearsal {
 
     /// Applies a command of an export. What is there may be older than a rule that refuses it now.
     fn restore(&mut self, action: Action) -> Result<Applied, CommandError> {
-        self.definitions.command_version = action.version_of_export();
+        // Later versions only allow more values of the queue manager's attributes, such as the replicas of two sites.
+        self.definitions.command_version = if matches!(action, Action::AlterQueueManager { .. }) {
+            Command::VERSION
+        } else {
+            action.version_of_export()
+        };
         self.apply(action)
     }
 
