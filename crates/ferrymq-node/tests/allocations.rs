@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ferrymq_node::dev::{self, DevOptions};
 use ferrymq_proto::admin_v1::{
-    GetStatusRequest, RunMqscCommandsRequest, admin_client::AdminClient,
-    monitor_client::MonitorClient,
+    ExportDefinitionsRequest, GetStatusRequest, PlanRequest, RunMqscCommandsRequest,
+    admin_client::AdminClient, monitor_client::MonitorClient, plans_client::PlansClient,
 };
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
@@ -344,7 +344,37 @@ fn a_command_on_one_object_allocates_as_much_among_ten_times_the_objects() {
             let status = client.block_on(MonitorClient::new(channel.clone()).get_status(request));
             assert_eq!(status.unwrap().into_inner().queues.len(), 5);
         };
+        // The calls of `config apply` for one new queue. The command's own work follows the length of the export.
+        let apply = || {
+            let commands = vec![format!(
+                "DEFINE QLOCAL(N{}) BOQNAME(APP0.IN)",
+                ALLOCATIONS.load(Ordering::Relaxed)
+            )];
+            let export = ExportDefinitionsRequest {
+                for_commands: commands.clone(),
+                ..ExportDefinitionsRequest::default()
+            };
+            let plan = PlanRequest {
+                commands,
+                total: 1,
+                ..PlanRequest::default()
+            };
+            client.block_on(async {
+                let parts = AdminClient::new(channel.clone())
+                    .export_definitions(export)
+                    .await;
+                let mut parts = parts.unwrap().into_inner();
+                while let Some(part) = parts.message().await.unwrap() {
+                    assert!(!part.lines.iter().any(|it| it.contains("APP1")));
+                }
+                let applied = PlansClient::new(channel.clone())
+                    .apply_plan(futures::stream::iter([plan]))
+                    .await;
+                assert_eq!(applied.unwrap().into_inner().refusals, []);
+            });
+        };
         [
+            fewest(&ALLOCATIONS, apply),
             fewest(&ALLOCATIONS, deletion),
             fewest(&ALLOCATIONS, subscription),
             fewest(&ALLOCATIONS, page),

@@ -79,8 +79,20 @@ pub trait Operations: Transport {
 
     /// The definitions as lines of MQSC, and their version for [`Self::run_mqsc_having_seen`].
     async fn export_definitions(&self, qmgr: &str) -> Outcome<(Vec<String>, u64), Self> {
+        self.export_definitions_for(qmgr, Vec::new()).await
+    }
+
+    /// As [`Self::export_definitions`], but it may leave out definitions that do not affect these commands.
+    async fn export_definitions_for(
+        &self,
+        qmgr: &str,
+        for_commands: Vec<String>,
+    ) -> Outcome<(Vec<String>, u64), Self> {
         let queue_manager = qmgr.to_owned();
-        let request = pb::ExportDefinitionsRequest { queue_manager };
+        let request = pb::ExportDefinitionsRequest {
+            queue_manager,
+            for_commands,
+        };
         let mut parts = self.stream(request).await?;
         let (mut lines, mut seen) = (Vec::new(), 0);
         while let Some(part) = parts.next().await? {

@@ -16,6 +16,7 @@ mod admission;
 mod authentication;
 mod automatic_queues;
 mod common_grants;
+mod excerpt;
 mod failure_rule;
 mod findings;
 mod foreign;
@@ -40,6 +41,7 @@ mod tests;
 pub use authentication::{authentication_warning, sets_authentication};
 pub use automatic_queues::exclusive_model_problem;
 pub use common_grants::{common_grants, obstacles_to_teams};
+pub use excerpt::{commands_for_export, export_for};
 pub use failure_rule::{
     ALREADY_EXISTS, FailureRule, NOT_FOUND, OTHER_TYPE, Protection, is_interruption,
     is_refused_by_rule, may_expose,

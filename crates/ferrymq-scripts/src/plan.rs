@@ -136,7 +136,11 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
 }
 
 /// Returns the result of a script, and a proposal without changes. With `prune`, `after` lacks the objects that the script deletes.
-fn run(mut after: Rehearsal, script: &[ScriptCommand], prune: bool) -> (Rehearsal, Proposal) {
+pub(crate) fn run(
+    mut after: Rehearsal,
+    script: &[ScriptCommand],
+    prune: bool,
+) -> (Rehearsal, Proposal) {
     let mut named = BTreeSet::new();
     let built_in = definitions(Rehearsal::new().queue_manager());
     let mut proposal = Proposal::default();

@@ -356,7 +356,9 @@ impl pb::admin_server::Admin for AdminService {
                 // Before the definitions are read: they are at least as new.
                 let seen = self.server.queue_managers().served();
                 let objects = local.handle.objects();
-                let lines = tokio::task::spawn_blocking(move || ferrymq_mqsc::export(&objects));
+                let lines = tokio::task::spawn_blocking(move || {
+                    ferrymq_scripts::export_for(&objects, &request.for_commands)
+                });
                 let lines = lines.await.map_err(|e| Status::internal(e.to_string()))?;
                 let parts =
                     futures::stream::unfold(lines.into_iter(), move |mut lines| async move {

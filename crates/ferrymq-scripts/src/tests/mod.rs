@@ -10,6 +10,7 @@ mod amqp_channels;
 #[path = "../../../ferrymq-mqsc/src/tests/bench.rs"]
 mod bench;
 mod dependants;
+mod excerpts;
 mod exporting;
 mod failure_rule;
 mod importing;

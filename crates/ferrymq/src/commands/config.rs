@@ -272,7 +272,14 @@ async fn planned(
 ) -> Result<(Connected, Rehearsal, Vec<Change>, u64), Failure> {
     let script = read(&args.file)?;
     let connected = invocation.connect(Retry::Yes).await?;
-    let (now, version) = rehearsal(&connected).await?;
+    let commands = if args.prune {
+        Vec::new()
+    } else {
+        ferrymq_scripts::commands_for_export(&script)
+    };
+    let (admin, qmgr) = (connected.admin(), connected.queue_manager());
+    let (lines, version) = admin.export_definitions_for(&qmgr, commands).await?;
+    let now = parse_export(&lines)?;
     let mut proposal = propose(&now, &script, args.prune);
     if args.strict {
         proposal.wrong.append(&mut proposal.warnings);
