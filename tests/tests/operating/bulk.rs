@@ -44,8 +44,12 @@ fn gets_that_are_sent_together_keep_the_order_and_the_count() {
             seq 600 | ferrymq put Q --lines --expiry 100ms
         done
         stop 1; serve 1; ready 1
+        syncs() { curl -s "http://$(sed -n 's/^metrics = "\(.*\)"/\1/p' c/node1/ferrymq.toml)/metrics" | awk '/^ferrymq_journal_sync_seconds_count/ { print $2 }'; }
+        before=$(syncs)
         diff <(ferrymq get Q --count 299 --lines) <(seq 299)
         diff <(ferrymq get Q --count all --lines) <(seq 300 600)
+        # Under the default policy, each get that went alone would wait for a sync of its own.
+        (( before > 0 && $(syncs) - before < 150 ))
 
         # A long message is not got together with others, and not overtaken by them.
         { seq 5; seq -s, 20000; seq 5; } >mixed
@@ -55,4 +59,21 @@ fn gets_that_are_sent_together_keep_the_order_and_the_count() {
     "#,
     ]
     .concat());
+}
+
+#[test]
+fn an_import_takes_as_much_memory_for_ten_times_the_file() {
+    run(&[HELPERS, r#"
+        mqsc 'DEFINE QLOCAL(Q)' -e "DEFINE REDELIVERY('Q') MAXFAIL(1)"
+        for n in $(seq 40); do printf '%0250000d\n' $n; done | ferrymq put Q --lines >/dev/null
+        ferrymq get Q --count 40 --rollback >/dev/null 2>&1
+        ferrymq dlq export DLQ.Q >40; head -4 40 >4; ferrymq dlq purge DLQ.Q --all --yes
+        for count in 4 40; do
+            ferrymq dlq import $count & child=$!
+            while now=$(grep -s VmHWM /proc/$child/status); do peak[count]=${now//[^0-9]/}; sleep 0.05; done
+            wait $child; depth DLQ.Q $count
+        done
+        # In KiB, as much as the file has grown.
+        (( peak[40] - peak[4] < 8800 ))
+    "#].concat());
 }
