@@ -42,7 +42,7 @@ pub fn definitions_problem(member: &Member, needed: u64) -> Option<Problem> {
         (
             "cannot be reached".to_owned(),
             // The problem of an excluded node has its own remedy.
-            if member.problem.contains("--replace") {
+            if member.excluded {
                 ""
             } else {
                 "Start it, or repair the network"

@@ -56,6 +56,7 @@ fn assert_active(nodes: &Nodes, site: &str) {
         )
     }) {
         assert_eq!(member["voter"], replica["site"] == site, "{members}");
+        assert_eq!(member["site"], replica["site"], "{members}");
     }
 }
 
@@ -83,6 +84,9 @@ fn a_java_application_follows_planned_and_forced_switches_of_sites() {
         runtime.block_on(nodes.define(1, &format!("DEFINE QLOCAL({queue}) MAXDEPTH(999999)")));
     }
     assert!(refusal(&nodes, 1, "site switch other").contains("main, recovery"));
+    for config in ["apply node1/objects.mqsc", "export --portable"] {
+        run(&nodes, 4, &format!("config {config} -m QM1"));
+    }
     assert!(
         refusal(&nodes, 1, "qmgr move QM1 --to node1,node2,node4")
             .contains("2 replicas in one site")
@@ -163,11 +167,16 @@ fn a_java_application_follows_planned_and_forced_switches_of_sites() {
             5,
             &format!("cluster token --replace node{node} --out token{node}"),
         );
-        run(
-            &nodes,
-            5,
-            &format!("cluster join --config node{node}/ferrymq.toml --token-file token{node}"),
+        let join =
+            format!("cluster join --config node{node}/ferrymq.toml --token-file token{node}");
+        nodes.reconfigure(
+            node,
+            "[placement]\nsite = \"main\"",
+            "[placement]\nsite = \"third\"",
         );
+        assert!(refusal(&nodes, 5, &join).contains("set placement.site to main"));
+        nodes.reconfigure(node, "site = \"third\"", "site = \"main\"");
+        run(&nodes, 5, &join);
         start(&mut nodes, &[node]);
     }
     assert_active(&nodes, "recovery");

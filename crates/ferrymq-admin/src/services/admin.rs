@@ -423,6 +423,7 @@ impl pb::admin_server::Admin for AdminService {
         self.admit(&request)?;
         let status = self.server.host().metadata().members().await;
         let is_alone = status.members.len() < 2;
+        let sites = self.server.host().metadata().sites();
         let members = status.members.into_iter().map(|m| {
             let role = match (m.reachable || m.member.id == status.node, m.leader, m.voter) {
                 (false, ..) => "unreachable",
@@ -436,6 +437,12 @@ impl pb::admin_server::Admin for AdminService {
                     &m.member,
                 ),
                 id: m.member.id,
+                site: sites
+                    .of(m.member.id)
+                    .filter(|_| sites.are_several())
+                    .unwrap_or_default()
+                    .to_owned(),
+                excluded: sites.is_excluded(m.member.id),
                 name: m.member.name,
                 peer_address: m.member.address,
                 role: role.to_owned(),

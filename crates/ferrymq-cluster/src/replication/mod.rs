@@ -249,6 +249,9 @@ impl Replication {
                     ..call_error(ReasonCode::STANDBY_Q_MGR, name, text)
                 });
             }
+            Some(_) if host.keys().missing().is_some() => format!(
+                "{name} cannot start, because its node lacks an encryption key; `ferrymq cluster health` names the key"
+            ),
             Some(_) => format!("{name} is changing its active replica; try again"),
             None => format!(
                 "{name} has no active replica: an election is in progress, or no majority of its nodes ({}) is reachable; try again, and check `ferrymq status`",

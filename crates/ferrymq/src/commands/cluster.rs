@@ -318,6 +318,7 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
                 peer_address: &member.peer_address,
                 role: &member.role,
                 voter: member.voter,
+                site: given(&member.site),
                 matched_index: member.matched_index,
                 applied_index: member.applied_index,
                 problem: given(&member.problem),
@@ -342,13 +343,17 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
         "NAME" => member.name,
         "ADDRESS" => member.peer_address,
         "ROLE" => member.role,
+        "SITE" => member.site,
         // Only the leader knows it.
         "MATCHED" => or_dash((member.matched_index != 0).then_some(member.matched_index)),
         "QUEUE MANAGERS" => member.queue_managers.join(","),
         "REPLICAS" => replicas_on(member, &sets).join(","),
         "RELEASE" => release(member),
     });
-    let table = table.optional("REPLICAS", !sets.is_empty());
+    let has_sites = members.members.iter().any(|it| !it.site.is_empty());
+    let table = table
+        .optional("REPLICAS", !sets.is_empty())
+        .optional("SITE", has_sites);
     // Scripts rely on the end of a row, where the number of columns varies.
     let has_column = output.is_terminal();
     table.optional("RELEASE", has_column).print(output)?;
