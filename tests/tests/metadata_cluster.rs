@@ -11,6 +11,8 @@ mod log;
 mod members;
 #[path = "metadata_cluster/recovery.rs"]
 mod recovery;
+#[path = "metadata_cluster/sites.rs"]
+mod sites;
 #[path = "metadata_cluster/slow_link.rs"]
 mod slow_link;
 #[path = "metadata_cluster/support.rs"]

@@ -51,7 +51,7 @@ async fn run(suite: &str, options: &[&str]) {
 
 #[tokio::test]
 async fn the_java_library_follows_its_ccdt_and_reports_commits_and_failures_exactly() {
-    run("library", &[]).await;
+    run("library", &["--encrypt"]).await;
 }
 
 #[tokio::test]

@@ -29,6 +29,16 @@ fn no_file_of_any_node_or_backup_has_a_marked_message() {
         ferrymq pub news --retain "$(mark | tee -a marks)"
         send ORDERS.QM2; send LOST; send KEYED
         eventually 'FERRYMQ_QMGR=QM2 depth DEAD.LETTER.QUEUE 1'
+        # An edit, an import, and both REST interfaces.
+        ferrymq dlq export DLQ.Q >letters; ferrymq dlq purge DLQ.Q --all --yes; ferrymq dlq import letters
+        send Q; id=$(ferrymq get Q --rollback -o json | jq -r .message_id)
+        ferrymq dlq edit $id --to MOVED --body "$(mark | tee -a marks)" --property "card=$(mark | tee -a marks)" --yes
+        echo 'a long password' | ferrymq auth user add root --role administrator
+        https=$(sed -n 's/^https = "\(.*\)"/\1/p' c/node1/ferrymq.toml)
+        rest() { curl -sS --fail-with-body --cacert c/certs/ca.crt -u 'root:a long password' "https://$https$@"; }
+        rest /api/v1/queues/MOVED/messages -d "{\"body\": \"$(mark | tee -a marks)\", \"properties\": {\"card\": \"$(mark | tee -a marks)\"}}"
+        rest /ibmmq/rest/v3/messaging/qmgr/QM1/queue/MOVED/message -H 'ibm-mq-rest-csrf-token: x' -H 'Content-Type: text/plain' \
+            -H 'ibm-mq-md-persistence: persistent' -d "$(mark | tee -a marks)"
         # Spill files, and the messages that a stop saves.
         for n in $(seq 40); do echo "$(mark | tee -a marks)$(seq -s, 2000)"; done | ferrymq put HIGH -m QM2 --lines >/dev/null
         eventually 'ls c/node2/data/qmgrs/QM2/spill/*.spill'
@@ -49,8 +59,13 @@ fn no_file_of_any_node_or_backup_has_a_marked_message() {
         ferrymq replica switch QM1 --to node3
         test ! -e c/node3/data/set-aside
 
-        want=2 marked DLQ.Q; want=4 marked COPY; want=5 marked MOVED; want=2 marked KEYED
+        want=2 marked DLQ.Q; want=6 marked COPY; want=10 marked MOVED; want=2 marked KEYED
         want=2 marked ORDERS -m QM2; want=2 marked DEAD.LETTER.QUEUE -m QM2; want=40 marked HIGH -m QM2
+
+        # With the key on no node, an application learns why nothing serves.
+        for n in 1 2 3; do stop $n; rm c/node$n/message.keys; ferrymq key add c/node$n/message.keys; done
+        serve 1; serve 2; serve 3
+        eventually "ferrymq get Q --reconnect no 2>&1 | grep 'lacks an encryption key'"
     "#].concat());
 }
 

@@ -8,7 +8,7 @@ import org.junit.platform.console.ConsoleLauncher;
 /** Runs the cases that share a cluster; see tests/tests/amqp/library.rs. FERRYMQ_JAVA_CASES=Class#method,Class chooses others. */
 final class Suites {
     private static final Map<String, String> CASES = Map.of(
-            "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,EmptyCommits,ServerSessions,Pools,Ids,Starter,Javax,DroppedIds,Identities",
+            "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,Encryption,EmptyCommits,ServerSessions,Pools,Ids,Starter,Javax,DroppedIds,Identities",
             "javax", "Commits,Failures,ServerSessions",
             "boot", "SpringBoot,Commits",
             "uniform", "Uniform",
