@@ -71,7 +71,7 @@ fn an_import_takes_as_much_memory_for_ten_times_the_file() {
         for count in 4 40; do
             ferrymq dlq import $count & child=$!
             while now=$(grep -s VmHWM /proc/$child/status); do peak[count]=${now//[^0-9]/}; sleep 0.05; done
-            wait $child; depth DLQ.Q $count
+            wait $child; depth DLQ.Q $count; ferrymq dlq purge DLQ.Q --all --yes
         done
         # In KiB, as much as the file has grown.
         (( peak[40] - peak[4] < 8800 ))
