@@ -169,11 +169,7 @@ fn a_java_application_follows_planned_and_forced_switches_of_sites() {
         );
         let join =
             format!("cluster join --config node{node}/ferrymq.toml --token-file token{node}");
-        nodes.reconfigure(
-            node,
-            "[placement]\nsite = \"main\"",
-            "[placement]\nsite = \"third\"",
-        );
+        nodes.reconfigure(node, "site = \"main\"", "site = \"third\"");
         assert!(refusal(&nodes, 5, &join).contains("set placement.site to main"));
         nodes.reconfigure(node, "site = \"third\"", "site = \"main\"");
         run(&nodes, 5, &join);
