@@ -13,8 +13,9 @@ use super::{Bench, highest};
 
 const ROUND_TRIP: Duration = Duration::from_millis(80);
 
-/// Of each connection on the slow link. A put of 1 KiB takes about 1,250 bytes.
-const BYTES_PER_SECOND: u32 = 4_000_000;
+/// Of each connection on the slow link. A put of 1 KiB takes about 1,250 bytes. At four times this rate, the relay itself takes
+/// a quarter of a core from the nodes.
+const BYTES_PER_SECOND: u32 = 1_000_000;
 const HALF_RATE: u32 = BYTES_PER_SECOND / 2 / 1250;
 
 /// Calls to the nodes of the recovery site pass `link`.
@@ -63,7 +64,12 @@ pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
         cluster.nodes.iter().for_each(wait_until_idle);
         Ok::<_, String>(())
     };
-    let duration = format!("--duration {}ms", 3000 / bench.plan.shorter);
+    // Until the journals have their full size, each new segment is written on all six nodes, which share one disk.
+    for _ in 0..4 {
+        put(&client, "--size 1MiB --window 8 --messages 300")?;
+        reset()?;
+    }
+    let duration = format!("--duration {}ms", 4000 / bench.plan.shorter);
     let mut results = json!({});
     for condition in ["distant", "slow", "cut"] {
         let [rate, rate_ratio, p99_ratio] = bench.medians(|| {
@@ -74,6 +80,10 @@ pub(super) fn measure(bench: &Bench<'_>) -> Result<Value> {
             link.set_bytes_per_second((condition == "slow").then_some(BYTES_PER_SECOND));
             let _refusals = (condition == "cut").then(|| link.cut());
             let far = put(&client, &duration)?;
+            eprintln!(
+                "{condition}: {:.0} puts a second, and {:.0} without distance",
+                far.rate, near.rate
+            );
             Ok([far.rate, far.rate / near.rate, far.p99 / near.p99])
         })?;
         println!(
